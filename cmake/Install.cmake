@@ -39,7 +39,7 @@ function(clusterkit_install_library name component)
   endforeach()
   set_target_properties(${target} PROPERTIES
     VERSION ${PROJECT_VERSION}
-    # Sources stay compatible, binaries do not: each minor version has its own soname.
+    # Binaries do not stay compatible, so each minor version has its own soname.
     SOVERSION ${PROJECT_VERSION_MAJOR}.${PROJECT_VERSION_MINOR}
     # Shared libraries find each other wherever the installation is.
     INSTALL_RPATH "$ORIGIN")
@@ -146,7 +146,8 @@ endif()
 configure_package_config_file(${PROJECT_SOURCE_DIR}/cmake/clusterkit-config.cmake.in
   ${generated_dir}/clusterkit-config.cmake INSTALL_DESTINATION ${package_dir}
   NO_SET_AND_CHECK_MACRO)
-# A program that was written for any release builds with each later one: docs/versioning.md.
+# The version that a program asks for is a minimum. A stricter rule would break each program of the
+# latest release for no gain, which docs/versioning.md rules out.
 write_basic_package_version_file(${generated_dir}/clusterkit-config-version.cmake
   COMPATIBILITY AnyNewerVersion)
 install(FILES ${generated_dir}/clusterkit-config.cmake

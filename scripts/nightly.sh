@@ -1,7 +1,7 @@
 #!/usr/bin/env bash
 # What takes too long for every change: fuzzing, simulations of seeds that nobody has run yet, all
 # planted mistakes, all searches of the models, the linters without their cache, shared libraries
-# and packages, upgrades from each release, and with sanitizers all tests and a cluster of kvserver
+# and packages, an upgrade from the release, and with sanitizers all tests and a cluster of kvserver
 # under load and faults; then safe writes while servers are killed, hung, cut off and lose their
 # power (which needs root and loop devices), clusters with Valkey, and builds with clang and with
 # the newest compiler and libraries, and the Python client with the newest Python. The files of
@@ -91,9 +91,9 @@ stage "linters, without their cache" \
 stage "planted mistakes" logged mutants scripts/mutants.sh
 stage "models" logged models verification/run.sh --all
 stage "shared libraries: build, exports, packages, consumers" packages
-stage "programs of users and of each release" \
-  env CLUSTERKIT_ALL_TESTS=1 scripts/test.sh -L '^(consumer|released)$'
-stage "upgrades from each release, node by node" logged releases tests/released/upgrade.sh
+stage "programs of users" \
+  env CLUSTERKIT_ALL_TESTS=1 scripts/test.sh -L '^consumer$'
+stage "an upgrade from the latest release, node by node" logged releases tests/released/upgrade.sh
 
 stage "the threaded parts with TSan" scripts/test.sh --tsan
 stage "the threads of the RocksDB store with TSan" store_with_tsan

@@ -47,25 +47,42 @@ class Store:
 
     def __init__(self, program: str, directory: Path, port: int, arguments: Sequence[Any]) -> None:
         self.program, self.directory, self.port = program, directory, port
-        self.arguments = [str(word) for word in (port, *arguments)]
+        self.arguments = [str(word) for word in (port, "--directory=.", *arguments)]
         self.process: Optional["subprocess.Popen[bytes]"] = None
         directory.mkdir(parents=True, exist_ok=True)
 
-    def start(self, stdin: Any = subprocess.DEVNULL) -> None:
+    def start(self) -> None:
         with open(self.directory / "log", "ab") as log:
-            self.process = subprocess.Popen(
-                [self.program, *self.arguments], cwd=self.directory, stdin=stdin,
-                stdout=log, stderr=log, preexec_fn=kvtools.die_with_parent)
+            with open(self.directory / "output", "wb") as output:
+                self.process = subprocess.Popen(
+                    [self.program, *self.arguments], cwd=self.directory, stdin=subprocess.PIPE,
+                    stdout=output, stderr=log, preexec_fn=kvtools.die_with_parent)
+
+    def tell(self, line: str) -> None:
+        self.process.stdin.write(line.encode() + b"\n")
+        self.process.stdin.flush()
+
+    def command(self, line: str) -> str:
+        """Gives it a line, and returns the next line of its output."""
+        before = len(self.output())
+        self.tell(line)
+        kvtools.wait_until(lambda: len(self.output()) > before, PATIENCE, f"an answer to {line}")
+        return self.output()[before]
 
     def stop(self) -> None:
         if self.process is not None:
             self.process.terminate()
             self.process.wait(PATIENCE)
+            self.kill()
 
     def kill(self) -> None:
         if self.process is not None:
-            self.process.kill()
-            self.process.wait()
+            with self.process:  # Closes its input, and waits.
+                self.process.kill()
+
+    def output(self) -> List[str]:
+        """The whole lines that its latest process has printed."""
+        return (self.directory / "output").read_text(errors="replace").split("\n")[:-1]
 
     def log(self) -> List[str]:
         return (self.directory / "log").read_text(errors="replace").splitlines()
@@ -76,7 +93,8 @@ class Store:
 
 def grants_of(member: Store) -> List[Tuple[int, int]]:
     """What smallest_worker has printed: each change of its number of slots, with the token."""
-    found = (re.fullmatch(r"(gained|lost) (\d+) slots, token (\d+)", line) for line in member.log())
+    found = (re.fullmatch(r"(gained|lost) (\d+) slots, token (\d+)", line)
+             for line in member.output())
     return [(int(one[2]) * (1 if one[1] == "gained" else -1), int(one[3])) for one in found if one]
 
 

@@ -13,7 +13,6 @@ import re
 import shutil
 import socket
 import struct
-import subprocess
 import tarfile
 import tempfile
 import unittest
@@ -91,6 +90,13 @@ class Stored(unittest.TestCase):
                         archive.extractall(files)
                 yield case, files
                 self.doCleanups()
+
+    def node(self, program: str, directory: Path, port: int, options: List[Any]) -> Store:
+        """Starts one of today's programs that take the flags of a Server."""
+        node = Store(str(BIN / program), directory, port, options)
+        self.addCleanup(node.kill)
+        node.start()
+        return node
 
     def server(self, directory: Path, port: Any, options: List[str]) -> kvtools.Server:
         server = kvtools.Server(os.environ["KVSERVER"], directory, int(port), options)
@@ -171,11 +177,8 @@ class Stored(unittest.TestCase):
                 path.write_text(released)
 
     def assert_answers(self, case: Dict[str, Any], files: Path, peers: List[Any]) -> None:
-        stores = [Store(str(BIN / "sharded_rocksdb"), files / str(port), port,
-                        [*peers, *case["options"]]) for port in case["ports"]]
-        for store in stores:
-            self.addCleanup(store.kill)
-            store.start()
+        stores = [self.node("sharded_rocksdb", files / str(port), port, [*peers, *case["options"]])
+                  for port in case["ports"]]
         for key, answer in case["answers"].items():
             self.assertEqual(ask_stores(stores, f"GET {key}"), answer, key)
         self.assertEqual(ask_stores(stores, "SET new 1"), "OK")
@@ -197,47 +200,33 @@ class Stored(unittest.TestCase):
     def test_sessions_are_kept_and_end_when_they_were_to(self) -> None:
         for case, files in self.cases("sessions"):
             answers = {f"get {name}": answer for name, answer in case["answers"].items()}
-            node = subprocess.Popen(
-                [BIN / "session_store", "7001", "--seeds=7001", "--shards=2"], cwd=files, text=True,
-                stdin=subprocess.PIPE, stdout=subprocess.PIPE, preexec_fn=kvtools.die_with_parent)
-            self.addCleanup(node.communicate)
-            self.addCleanup(node.kill)
+            node = self.node("session_store", files, 7001, ["--seeds=7001", "--shards=2"])
             for line, answer in [*answers.items(), ("put new 60 1", "OK")]:
-                print(line, file=node.stdin, flush=True)
-                self.assertEqual(node.stdout.readline(), answer + "\n", line)
+                self.assertEqual(node.command(line), answer, line)
 
     def members(self, program: str, case: Dict[str, Any], files: Path) -> List[Store]:
         """They expect more members than there are, so they cannot found a new group."""
         seeds = "--seeds=" + ",".join(map(str, case["ports"]))
-        members = [Store(str(BIN / program), files / str(port), port, [seeds, "--expect=9"])
-                   for port in case["ports"]]
-        for member in members:
-            self.addCleanup(member.kill)
-        return members
+        return [self.node(program, files / str(port), port, [seeds, "--expect=9"])
+                for port in case["ports"]]
 
     @needs("smallest_worker")
     def test_a_group_goes_on_with_greater_tokens(self) -> None:
         for case, files in self.cases("group"):
             members = self.members("smallest_worker", case, files)
-            for member in members:
-                member.start()
             self.assertGreater(min(wait_for_shares(members)), case["token"])
 
     @needs("configured_member")
     def test_a_group_has_its_configuration_and_replaces_it(self) -> None:
         for case, files in self.cases("configuration"):
             members = self.members("configured_member", case, files)
-            for member in members:
-                member.start(subprocess.PIPE)
-                self.addCleanup(member.process.stdin.close)
 
             def wait_for(line: str) -> None:
-                kvtools.wait_until(lambda: all(line in member.log() for member in members),
+                kvtools.wait_until(lambda: all(line in member.output() for member in members),
                                    PATIENCE, f"each member prints {line[:40]}")
 
             wait_for(f"config {case['version']} {case['value']}")
-            members[0].process.stdin.write(b"%d new\n" % case["version"])
-            members[0].process.stdin.flush()
+            members[0].tell(f"{case['version']} new")
             wait_for(f"config {case['version'] + 1} new")
 
 

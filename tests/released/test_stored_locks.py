@@ -1,12 +1,11 @@
 #!/usr/bin/env python3
 """A folder and a backup of a release's lock_service open with their locks and tokens."""
 
-import subprocess
 import unittest
 
 import test_stored
-from servers import PATIENCE, kvtools
-from test_stored import BIN, setUpModule  # noqa: F401
+from servers import PATIENCE
+from test_stored import setUpModule  # noqa: F401
 
 import python_client
 
@@ -16,15 +15,11 @@ import clusterkit  # noqa: E402
 
 
 class StoredLocks(unittest.TestCase):
-    cases = test_stored.Stored.cases
+    cases, node = test_stored.Stored.cases, test_stored.Stored.node
 
     def test_locks_are_held_as_they_were_and_their_tokens_go_on(self):
         for case, files in self.cases("locks"):
-            node = subprocess.Popen(
-                [BIN / "lock_service", "7001", "--seeds=7001", "--shards=2", *case["options"]],
-                cwd=files, preexec_fn=kvtools.die_with_parent)
-            self.addCleanup(node.wait)
-            self.addCleanup(node.kill)
+            self.node("lock_service", files, 7001, ["--seeds=7001", "--shards=2", *case["options"]])
             client = self.enterContext(
                 clusterkit.Client(["127.0.0.1:7001"], timeout=PATIENCE, connect_timeout=PATIENCE))
             self.assertEqual(b"".join(lines for _, lines in client.read_all("")).decode(),

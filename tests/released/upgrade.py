@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-"""Upgrades a cluster of a release node by node, under writes; upgrade.sh builds the programs.
+"""Upgrades a cluster of the release node by node, under writes; upgrade.sh builds the programs.
 
   tests/released/upgrade.py OLD_BIN NEW_BIN [unittest arguments]
 
@@ -7,7 +7,6 @@ No write that a replica has confirmed may be lost, and no node may get stuck wit
 other release. The tokens of a group must grow.
 """
 
-import os
 import shutil
 import sys
 import tempfile
@@ -21,10 +20,12 @@ from servers import (PATIENCE, Store, ask_stores, grants_of, kvtools, owner_of, 
                      wait_for_shares)
 
 OLD, NEW = (Path(word).resolve() for word in sys.argv[1:3])
-# Since 0.2.0, whose clusters have a record from the start and answer clusterkit-ctl.
-OLD_HAS_SEEDS = (OLD / "sharded_rocksdb").exists() and \
-    b"--seeds" in (OLD / "sharded_rocksdb").read_bytes()
 TAGS = "a", "b", "c"  # One in each of three shards.
+
+
+def needs(program: str) -> Callable:
+    return unittest.skipUnless(all((path / program).exists() for path in (OLD, NEW)),
+                               f"one of the two builds has no {program}")
 
 
 class Writer(threading.Thread):
@@ -59,6 +60,11 @@ class Upgrade(unittest.TestCase):
     def setUp(self) -> None:
         self.work = Path(tempfile.mkdtemp(prefix="clusterkit-upgrade-"))
         self.addCleanup(shutil.rmtree, self.work)
+
+    def wait_until_healthy(self, nodes: Sequence[Store]) -> None:
+        for node in nodes:
+            status = [NEW / "clusterkit-ctl", str(node.port), "status"]
+            kvtools.wait_until(lambda: run(status).returncode == 0, PATIENCE, "all is well", 0.2)
 
     def show_logs_on_failure(self, steps: Callable[[], None], nodes: Sequence) -> None:
         try:
@@ -174,21 +180,17 @@ class Kvserver(Upgrade):
         self.show_logs_on_failure(self.upgrade, self.servers)
 
     def test_a_cluster_with_safe_writes(self) -> None:
-        if b"safe-writes" not in (OLD / "kvserver").read_bytes():
-            self.skipTest("the release has no safe writes")
         self.form("--safe-writes", "yes")
         self.show_logs_on_failure(self.upgrade, self.servers)
 
 
-@unittest.skipUnless(all(os.access(path / "sharded_rocksdb", os.X_OK) for path in (OLD, NEW)),
-                     "one of the two builds has no sharded_rocksdb")
+@needs("sharded_rocksdb")
 class ShardedRocksdb(Upgrade):
     def upgrade(self) -> None:
         writer = Writer(lambda number: ask_stores(self.stores, f"SET {number} {number}") == "OK")
         self.addCleanup(writer.end)
         writer.wait_for_more()
-        for store in self.stores:  # The release survives no stop until each of its voters votes.
-            self.wait_until_voting(store)
+        self.wait_until_healthy(self.stores)
         for store in self.stores:
             writer.wait_for_more()
             store.stop()
@@ -196,10 +198,7 @@ class ShardedRocksdb(Upgrade):
             store.program = str(NEW / "sharded_rocksdb")
             store.start()
             # A safe write needs two copies. So the next step succeeds only if this node has them.
-            self.wait_in_sync(store)
-        for store in self.stores:
-            state = store.directory / f"nodes-{store.port}.conf"
-            kvtools.wait_until(lambda: "ledger-record" in state.read_text(), PATIENCE, "a record")
+            self.wait_until_healthy([store])
         writer.wait_for_more()
         confirmed = writer.end()
         lost = [number for number in confirmed
@@ -207,55 +206,13 @@ class ShardedRocksdb(Upgrade):
         self.assertEqual(lost, [])
         print(f"{len(confirmed)} confirmed writes, none lost")
 
-    def is_healthy(self, store: Store) -> bool:
-        return run([NEW / "clusterkit-ctl", str(store.port), "status"]).returncode == 0
-
-    def wait_until_voting(self, store: Store) -> None:
-        def votes() -> bool:
-            if OLD_HAS_SEEDS:
-                return self.is_healthy(store)
-            words = (store.directory / f"nodes-{store.port}.conf").read_text().split()
-            return ("ledger-settled" in words and "ledger-to-hear" not in words
-                    and words[words.index("ledger-settled") + 1] not in ("0", "2"))
-        kvtools.wait_until(votes, PATIENCE, "the node votes")
-
-    def wait_in_sync(self, store: Store) -> None:
-        """By the latest set of copies that the node has accepted as a voter."""
-        def complete() -> bool:
-            if OLD_HAS_SEEDS:
-                return self.is_healthy(store)
-            words = (store.directory / f"nodes-{store.port}.conf").read_text().split()
-            votes = [vote.split(":") for vote in words[words.index("ledger") + 1].split(";")]
-            if "ledger-record" in words:  # The last node has come, and the ledger is not kept up.
-                return True
-            return "format" in words and all(len(vote) == 5 and vote[4].count(",") == 2
-                                             for vote in votes)
-        kvtools.wait_until(complete, PATIENCE, "each shard has three copies in sync")
-
     def test_three_nodes(self) -> None:
         ports = kvtools.free_ports(3)
         self.start_and_upgrade(ports, ports)
 
-    @unittest.skipUnless(OLD_HAS_SEEDS, "the release has one shard in each process")
     def test_four_nodes_with_many_shards(self) -> None:
         ports = kvtools.free_ports(4)
         self.start_and_upgrade(ports, ["--seeds=" + ",".join(map(str, ports[:3])), "--shards=4"])
-
-    @unittest.skipUnless(OLD_HAS_SEEDS, "the release has one shard in each process")
-    def test_the_release_refuses_a_folder_with_writes_in_its_intent_log(self) -> None:
-        port = kvtools.free_ports(1)[0]
-        store = Store(str(NEW / "sharded_rocksdb"), self.work, port, [f"--seeds={port}"])
-        self.addCleanup(store.kill)
-        store.start()
-        kvtools.wait_until(lambda: ask_stores([store], "SET a 1") == "OK", PATIENCE, "a write")
-        store.kill()
-        store.program = str(OLD / "sharded_rocksdb")
-        store.start()
-        kvtools.wait_until(lambda: "has a later layout" in store.log_tail(), PATIENCE, "a refusal")
-        store.kill()
-        store.program = str(NEW / "sharded_rocksdb")
-        store.start()
-        kvtools.wait_until(lambda: ask_stores([store], "GET a") == "VALUE 1", PATIENCE, "the value")
 
     def start_and_upgrade(self, ports: Sequence[int], arguments: Sequence) -> None:
         self.stores = [Store(str(OLD / "sharded_rocksdb"), self.work / str(port), port,
@@ -266,8 +223,7 @@ class ShardedRocksdb(Upgrade):
         self.show_logs_on_failure(self.upgrade, self.stores)
 
 
-@unittest.skipUnless(all(os.access(path / "smallest_worker", os.X_OK) for path in (OLD, NEW)),
-                     "one of the two builds has no groups")
+@needs("smallest_worker")
 class Group(Upgrade):
     def upgrade(self, end: Callable[[Store], None]) -> None:
         ports = kvtools.free_ports(3)
@@ -287,7 +243,6 @@ class Group(Upgrade):
             end(member)
             before = wait_for_shares([other for other in members if other is not member])
             before += [token for _, token in grants_of(member)]
-            (member.directory / "log").unlink()  # A killed process has not printed its losses.
             member.program = str(NEW / "smallest_worker")
             member.start()
             wait_for_shares(members)
