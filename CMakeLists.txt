@@ -1,5 +1,5 @@
 cmake_minimum_required(VERSION 4.4)
-project(clusterkit VERSION 0.4.0 LANGUAGES CXX)
+project(clusterkit VERSION 0.5.0 LANGUAGES CXX)
 include(cmake/Compiler.cmake)
 
 option(BUILD_SHARED_LIBS "Build shared libraries" OFF)

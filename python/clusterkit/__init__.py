@@ -14,7 +14,7 @@ from ._errors import Cancelled, Code, DeadlineExceeded, Error, Unchanged, Unknow
 from ._slots import SLOTS, Data, Target, slot_for_key
 from ._wire import Address, Owner
 
-__version__ = "0.4.0"
+__version__ = "0.5.0"
 __all__ = ["Address", "AsyncClient", "Cancelled", "Client", "Code", "Data", "DeadlineExceeded",
            "Error", "Owner", "SLOTS", "Stop", "Target", "Unchanged", "Unknown", "slot_for_key"]
 

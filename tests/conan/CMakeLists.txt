@@ -1,7 +1,7 @@
 cmake_minimum_required(VERSION 4.4)
 project(app LANGUAGES CXX)
 
-find_package(clusterkit 0.4 REQUIRED COMPONENTS server tls)
+find_package(clusterkit 0.5 REQUIRED COMPONENTS server tls)
 
 add_executable(app main.cc)
 target_link_libraries(app PRIVATE clusterkit::server clusterkit::tls)
