@@ -2,7 +2,8 @@
 """What each release stored opens whole, and a newer format is refused.
 
 stored/<commit>/ holds files as that release wrote them. expected.json has what the release was told
-and what it reported then. KVSERVER names today's program; the others are beside it.
+and what it reported then, and under `made` how an unusual state came about. KVSERVER names today's
+program; the others are beside it.
 """
 
 import ctypes
@@ -21,6 +22,8 @@ from typing import Any, Dict, Iterator, List, Tuple
 
 from releases import run, skip
 from servers import PATIENCE, Store, ask_stores, kvtools, owner_of, value_at, wait_for_shares
+
+import fleet  # In scripts/, which servers.py has put on the path.
 
 STORED = Path(__file__).resolve().parent / "stored"
 BIN = Path(os.environ["KVSERVER"]).parent
@@ -160,6 +163,31 @@ class Stored(unittest.TestCase):
                 kvtools.wait_until(lambda: owner_of(servers, key).call("SET", key, 1) == "OK",
                                    PATIENCE, "each shard takes a write")
 
+    def test_safe_writes_by_gossip_are_served_by_a_copy_that_has_them_all(self) -> None:
+        """The nodes start with the default, so they may switch to metadata."""
+        for case, files in self.cases("gossip"):
+            servers = {port: self.server(files / str(port), port, case["options"])
+                       for port in case["ports"]}
+            for server in servers.values():
+                server.start(PATIENCE)
+            if case.get("returns"):  # Until then, only replicas that lack safe writes could lead.
+                port = case["absent"]
+                kvtools.wait_until(
+                    lambda: all(one.sees(port).health == "fail" for one in servers.values()),
+                    PATIENCE, "the primary counts as failed")
+                servers[port] = self.server(files / str(port), port, case["options"])
+                servers[port].start(PATIENCE)
+            running = list(servers.values())
+            for key in b"{a}new", b"{b}new", b"{c}new":
+                kvtools.wait_until(lambda: owner_of(running, key).call("SET", key, 1) == "OK",
+                                   PATIENCE, "each shard takes a write")
+            # The switch may pause a node once more. A wrong value ends the wait at once.
+            kvtools.wait_until(lambda: self.assert_keys(running, case["keys"]) is None,
+                               PATIENCE, "each key is served")
+            for key in b"a", b"b", b"c":
+                info = owner_of(running, key).info("replication")
+                self.assertEqual(info["safe_writes_tainted"], "0", key)
+
     def test_a_newer_format_is_refused_and_left_as_it_is(self) -> None:
         newer = {"nodes.conf": ("( format 2)? checksum ", " format 3 checksum "),
                  "dump.rdb.copy": ("( format 2)?\n", " format 3 more\n")}
@@ -195,6 +223,31 @@ class Stored(unittest.TestCase):
             self.assert_answers(case, files, ["--seeds=" + ",".join(map(str, case["ports"][:3]))])
             status = [BIN / "clusterkit-ctl", str(case["ports"][0]), "status"]
             kvtools.wait_until(lambda: run(status).returncode == 0, PATIENCE, "all is well", 0.2)
+
+    @needs("sharded_rocksdb")
+    def test_a_call_that_has_killed_two_processes_is_refused_until_a_restart(self) -> None:
+        for case, files in self.cases("calls"):
+            port, fatal = case["ports"][0], f"GET {case['fatal']}"
+            node = self.node("sharded_rocksdb", files / str(port), port,
+                             [f"--seeds={port}", *case["options"]])
+            self.assertEqual(ask_stores([node], "SET new 1"), "OK")
+            if "cannot note its running calls" in node.log_tail():
+                self.skipTest("this file system cannot hold the file of running calls")
+            refusal = f"have died within {case['call']} "
+            kvtools.wait_until(lambda: refusal in fleet.ask(port, fatal), PATIENCE, "a refusal")
+            node.stop()
+            node.start()
+            for key, answer in case["answers"].items():
+                self.assertEqual(ask_stores([node], f"GET {key}"), answer, key)
+
+    @needs("clusterkit-sim")
+    def test_drawn_scripts_are_read_and_break_no_rule(self) -> None:
+        for case, files in self.cases("scripts"):
+            scripts = sorted((files / case["folder"]).iterdir())
+            self.assertEqual(len(scripts), case["count"])
+            for script in scripts:
+                done = run([BIN / "clusterkit-sim", "--replay", script, "--out", files])
+                self.assertEqual(done.returncode, 0, f"{script.name}\n{done.stdout[-2000:]}")
 
     @needs("session_store")
     def test_sessions_are_kept_and_end_when_they_were_to(self) -> None:

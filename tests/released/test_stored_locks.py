@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-"""A folder and a backup of a release's lock_service open with their locks and tokens."""
+"""A folder and a backup of a release's lock_service open with their locks, queues and tokens."""
 
 import unittest
 
@@ -29,6 +29,14 @@ class StoredLocks(unittest.TestCase):
             self.assertEqual(client.write("door", "door new wait 600"), b"waits")
             client.write("door", "door ann 0")
             self.assertRegex(client.read("door", "door"), rb"^\d{16} new$")
+            for name, holders in case.get("queues", {}).items():
+                tokens = []
+                for holder in holders:
+                    token, holding = client.read(name, name).decode().split()
+                    self.assertEqual(holding, holder)
+                    tokens.append(int(token))
+                    client.write(name, f"{name} {holder} 0")
+                self.assertEqual(tokens, sorted(set(tokens)))
 
 
 if __name__ == "__main__":
