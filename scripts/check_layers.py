@@ -64,6 +64,7 @@ PUBLIC: Dict[str, str] = {
     "options.h": "model",
     "persistent_state.h": "model",
     "ready.h": "model",
+    "bootstrap.h": "model",
     "record.h": "model",
     "replication_status.h": "model",
     "routing.h": "model",

@@ -8,6 +8,8 @@
 #     10.0.0.1:7000 --seeds=10.0.0.1:7000,10.0.0.2:7000,10.0.0.3:7000 \
 #     --copies-port=7001 --http-port=7002
 #
+# After the very first start, run `clusterkit-ctl 10.0.0.1:7000 bootstrap` in one container.
+#
 # The target `quota` is the image of examples/quota, which deployment.yaml runs:
 #
 #   docker build -f examples/deploy/Dockerfile --target quota -t quota-service .

@@ -111,8 +111,8 @@ spec:
           args:
             - $(POD_IP):7000
             - --seeds=quota-members.$(NAMESPACE).svc.cluster.local:7000
-            # Addresses pass from one group to another.
-            - --cluster-name=$(NAMESPACE)
+            # Addresses pass from one application to another. A running group keeps its name.
+            - --cluster-name=quota.$(NAMESPACE)
             # Pods have the label of their zone since Kubernetes 1.35. Without it all are in one zone.
             - --zone=zone-$(ZONE)
             # The pod's address may be of IPv4 or IPv6, and `kubectl port-forward` dials loopback.

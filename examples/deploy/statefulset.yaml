@@ -3,8 +3,10 @@
 #
 #   kubectl create secret generic store-tls --from-file=cluster.pem --from-file=clients.pem
 #   kubectl apply -f statefulset.yaml
+#   kubectl exec store-0 -- sh -c 'clusterkit-ctl $POD_IP:7000 bootstrap'
 #   kubectl exec store-0 -- sh -c 'clusterkit-ctl $POD_IP:7000 status'
 #
+# `bootstrap` is for the first start only. Never put it into a hook or a job that may run again.
 # The HTTP port shows the state of the cluster, but no data, to whoever reaches it.
 apiVersion: v1
 kind: Service
@@ -12,7 +14,7 @@ metadata:
   name: store
 spec:
   clusterIP: None
-  # No pod is ready before the founding, for which they must find each other.
+  # No pod is ready before the bootstrap, for which they must find each other.
   publishNotReadyAddresses: true
   selector: {app: store}
   ports:
@@ -68,10 +70,9 @@ spec:
           args:
             - $(POD_IP):7000
             - --seeds=store.$(NAMESPACE).svc.cluster.local:7000
-            # One name counts as one seed. Keep this above half of `replicas`.
-            - --expect=3
-            # Addresses pass from one cluster to another.
-            - --cluster-name=$(NAMESPACE)
+            # Addresses pass from one application to another. Give clients this name too.
+            # Nodes with different names refuse each other, so a running cluster keeps its name.
+            - --cluster-name=store.$(NAMESPACE)
             # Pods have the label of their zone since Kubernetes 1.35. Without it all are in one zone.
             - --zone=zone-$(ZONE)
             # The pod's address may be of IPv4 or IPv6, and `kubectl port-forward` dials loopback.

@@ -21,6 +21,7 @@
 #include <vector>
 
 #include "../postgres_arbiter/postgres_arbiter.h"
+#include "absl/strings/str_cat.h"
 #include "absl/strings/strip.h"
 #include "clusterkit/server/group.h"
 #include "clusterkit/tls/environment.h"
@@ -80,7 +81,9 @@ int main(int argc, char** argv) {
   if (!bound.ok()) return Fail(bound, 1);
 
   options->worker = &quotas;
-  options->arbiter = std::make_shared<PostgresArbiter>(database, "quota " + server.cluster_name);
+  // The names NAME and quota.NAME have one row, so a rollout between them begins no second group.
+  const auto name = absl::StripPrefix(server.cluster_name, "quota.");
+  options->arbiter = std::make_shared<PostgresArbiter>(database, absl::StrCat("quota ", name));
   server.node.details.metadata[kApiPortKey] = absl::StrCat(*api_port);
   server.security = tls->nodes.get();
   server.client_security = tls->clients.get();

@@ -33,6 +33,8 @@ struct ClientCoreOptions {
   // The client closes a connection whose node has owed it a sign of life for this long.
   absl::Duration silence_timeout = absl::Seconds(3);
   // Only nodes with this Options::cluster_name are used. If unset, the first node sets the name.
+  // Whatever this says, a client of a service stays with the first cluster that answers it. If only
+  // other clusters answer later, its calls end with FailedPrecondition at their deadlines.
   std::optional<std::string> cluster_name = {};
   // How many reads with `until_not` may be open. They do not count toward the two limits above,
   // but have a separate allowance of `max_call_bytes`.

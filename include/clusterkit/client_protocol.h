@@ -53,6 +53,7 @@ struct Requests {
   bool wants_table = false;
   bool ping = false;
   std::vector<uint64_t> cancel = {};
+  uint64_t lasting_id = 0;
   friend bool operator==(const Requests&, const Requests&) = default;
 };
 
@@ -110,6 +111,7 @@ struct Version {
   uint64_t cluster = 0;
   uint64_t generation = 0;
   uint64_t number = 0;
+  uint64_t lasting_id = 0;
   friend bool operator==(const Version&, const Version&) = default;
 };
 

@@ -16,6 +16,7 @@
 #include "absl/functional/function_ref.h"
 #include "absl/status/status.h"
 #include "absl/status/statusor.h"
+#include "clusterkit/bootstrap.h"
 #include "clusterkit/cluster_view.h"
 #include "clusterkit/codec.h"
 #include "clusterkit/dialect.h"
@@ -80,10 +81,10 @@ class Node {
   std::shared_ptr<const TokenTable> tokens() const;
 
   // --- Groups: docs/groups.md --------------------------------------------------------------
-  // Has this node join or bootstrap a group, whose members share slots and hold no data. The host
-  // owes the node no reports, and hears of troubles by Observer::OnWarning. Leave() releases the
-  // slots and the vote, and commands that change slots or roles are refused. Base each Reconfigure
-  // on options(). The node takes a new id when it gives its group up for another.
+  // Has this node join a group, whose members share slots and hold no data. The host owes the node
+  // no reports, and hears of troubles by Observer::OnWarning. Leave() releases the slots and the
+  // vote, and commands that change slots or roles are refused. Base each Reconfigure on options().
+  // The node takes a new id when it gives its group up for another.
   // InvalidArgument: a field is out of range. FailedPrecondition: the node was not
   // started with Options::ForGroup(), cannot keep a record, or has joined already.
   absl::Status JoinGroup(Ownership ownership);
@@ -164,6 +165,15 @@ class Node {
   // voters. OK then says that the request is on its way, and a RecordEvent tells of a refusal.
   // ResourceExhausted: 1024 requests are waiting.
   //
+  // Begins a new cluster or group with the other new nodes to which the seeds lead: see
+  // bootstrap.h. Call it at one node, for a first start, and never from code that runs at each
+  // start. `order.without` has bus addresses. After OK the node tries for three handshake timeouts,
+  // and view()->record() shows the result.
+  // Unavailable: an address has not answered as a new node, or too few nodes have met; the message
+  // says which, and a later call may succeed. AlreadyExists: this node knows a cluster.
+  // FailedPrecondition: the node has no seeds, has an arbiter, or keeps the data of an earlier
+  // cluster. InvalidArgument: `order` is out of range.
+  absl::Status Bootstrap(const BootstrapOrder& order = {});
   // Introduces this node to the node at `bus`. Gossip then introduces both to all others. Ends in
   // the event NodeAdded or MeetFailed. While nobody listens at the address, this node dials it
   // again for Options::HandshakeTimeout(). InvalidArgument: no usable address. ResourceExhausted:
@@ -269,7 +279,7 @@ class Node {
   // shards without any copy keep their slots. FailedPrecondition: this node is not held back.
   absl::Status OverruleDataGuard();
   // Says what Recover would give up, by what this node reaches now. Changes nothing.
-  // FailedPrecondition: this node is neither a member of a cluster with a record, nor of a group.
+  // FailedPrecondition: this node is no member of a cluster with a record, or of a group.
   absl::StatusOr<RecoveryPlan> PlanRecovery();
   // Gets the cluster going again when a majority of the voters, or all in-sync copies of a shard,
   // are gone for good. Call it at one node. What `plan` names may be lost, and CopySet::tainted

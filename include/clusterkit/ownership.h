@@ -11,11 +11,13 @@
 #include <cstdint>
 #include <functional>
 #include <memory>
+#include <optional>
 #include <string_view>
 #include <vector>
 
 #include "absl/functional/any_invocable.h"
 #include "clusterkit/arbiter.h"
+#include "clusterkit/bootstrap.h"
 #include "clusterkit/grant.h"
 #include "clusterkit/group_handle.h"
 #include "clusterkit/types.h"
@@ -31,7 +33,7 @@ struct Ownership {
   static constexpr int kMaxPartitions = 4096;
 
   // The bus addresses (Options::bus) of 1 to 64 present or future members, which may include this
-  // node. The node joins their group, or bootstraps a new group with them if there is none.
+  // node. The node joins their group. See `bootstrap` for how a new group begins.
   std::vector<Endpoint> seeds = {};
   // The callbacks for gained and lost slots, and the timeout of a planned move.
   GrantHandlers grants = {};
@@ -41,10 +43,8 @@ struct Ownership {
   std::function<void(uint64_t version, std::string_view value)> on_config = {};
   // This member's share of the slots, relative to the weights of the others. 1 to 10,000.
   int weight = 100;
-  // How many nodes must be present before they bootstrap a new group, up to 1,024. 0 means the
-  // number of seeds. If a seed is a name with several addresses, one of which is this node's, the
-  // bootstrap also waits for a majority of those addresses. With an arbiter, neither condition
-  // applies, because the arbiter decides.
+  // How many nodes a bootstrap needs, up to 1,024. 0 means the number of seeds, and at least three
+  // if a seed is a DNS name. It has no effect with an arbiter.
   int expect = 0;
   // Resolves a seed to the bus addresses that it stands for, under the rules of
   // Service::Seeds::look_up. If this is null, each seed is one address, which the transport
@@ -80,6 +80,9 @@ struct Ownership {
   // While the numbers differ, only the members with the most common number own slots. The setting
   // takes up one entry of NodeDetails::metadata.
   int partitions = 0;
+  // Unset means kAutomatic if the node and all seeds have loopback addresses, and kManual
+  // otherwise. It has no effect with an arbiter, which decides when a group begins.
+  std::optional<BootstrapMode> bootstrap = std::nullopt;
 };
 
 }  // namespace clusterkit

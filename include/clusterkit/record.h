@@ -58,6 +58,8 @@ struct RecordStatus {
   bool config_dropped = false;
   // One line for an operator. Empty: this node has no arbiter, or nothing is wrong with it.
   std::string arbiter_trouble = {};
+  // The first `cluster_id` of this cluster, which a recovery keeps. Clients of a service pin it.
+  uint64_t lasting_id = 0;
   friend bool operator==(const RecordStatus&, const RecordStatus&) = default;
 };
 
@@ -105,11 +107,8 @@ struct RecoveryPlan {
   // shard of which no copy is left, that shard has a further entry for those slots, with `all_data`
   // false. Those slots stay at their source, and lack any keys that only the lost shard had.
   std::vector<Shard> shards = {};
-  // This node is no member of its group, and founds a new group alone. No member may be running
-  // that this node does not reach.
-  bool founds_group = false;
 
-  bool empty() const { return lost_voters.empty() && shards.empty() && !founds_group; }
+  bool empty() const { return lost_voters.empty() && shards.empty(); }
   friend bool operator==(const RecoveryPlan&, const RecoveryPlan&) = default;
 };
 

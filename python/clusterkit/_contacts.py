@@ -33,6 +33,7 @@ class Effects:
 class Contacts:
     def __init__(self, directory: Directory, cluster_name: Optional[bytes]) -> None:
         self._directory, self.cluster_name = directory, cluster_name
+        self.lasting_id = 0  # Of the first cluster that has answered.
         self.effects = Effects()
         self.wants_table = False
         self.table_at = -math.inf  # No table is asked for before this.
@@ -50,8 +51,12 @@ class Contacts:
 
     def on_frame(self, link: Link, frame: Any, now: float) -> Optional[Error]:
         """Returns why the link is of no use, if it is not."""
-        if link.hello is None and (refusal := self._greet(link, frame)):
+        is_first = link.hello is None
+        if refusal := (self._check_name(frame) if is_first else None) or self._pin(frame):
             return refusal
+        if is_first:
+            link.hello, link.node.trouble = frame.hello, None
+            self.effects.notes.append((logging.INFO, link.node.quote("connected")))
         link.owes_since, link.pinged = math.inf, False
         link.clock_origin, link.lacks_once = frame.time - int(now * 1e9), frame.lacks_once
         if frame.HasField("version"):
@@ -59,7 +64,7 @@ class Contacts:
                                    frame.version.number)
         return None
 
-    def _greet(self, link: Link, frame: Any) -> Optional[Error]:
+    def _check_name(self, frame: Any) -> Optional[Error]:
         if not frame.HasField("hello"):
             return Error(Code.FAILED_PRECONDITION, "the node has sent no hello")
         name = frame.hello.cluster_name
@@ -69,9 +74,23 @@ class Contacts:
             return Error(Code.FAILED_PRECONDITION,
                          f'this node is of the cluster "{printable(name[:64])}", and not of '
                          f'"{printable(self.cluster_name[:64])}"')
-        link.hello, link.node.trouble = frame.hello, None
-        self.effects.notes.append((logging.INFO, link.node.quote("connected")))
         return None
+
+    def _pin(self, frame: Any) -> Optional[Error]:
+        shown = frame.version.lasting_id
+        self.lasting_id = self.lasting_id or shown
+        if shown in (0, self.lasting_id):
+            return None
+        return Error(Code.FAILED_PRECONDITION,
+                     f"this node is of another cluster than {self.lasting_id:016x}, which this "
+                     "client has used: to use that other one, make a new client")
+
+    def foreign_seed(self) -> Optional[Node]:
+        """A seed at which another cluster answers, unless some node of the own cluster does."""
+        if self._directory.ready_links():
+            return None
+        return next((node for node in self._directory.seeds()
+                     if node.trouble and node.trouble.code == Code.FAILED_PRECONDITION), None)
 
     def lose(self, link: Link, why: Error, now: float) -> None:
         node = link.node

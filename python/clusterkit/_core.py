@@ -224,6 +224,10 @@ class Core:
         if call.waits and _is_watched(call, now):
             return self._finish(
                 call, Unchanged(Code.DEADLINE_EXCEEDED, why[0] + "; no other answer has come"), now)
+        if foreign := self.contacts.foreign_seed():
+            return self._fail(call, Code.FAILED_PRECONDITION,
+                              f"no node of this client's cluster answers for slot {call.slot}; "
+                              + foreign.state(), now)
         node = call.link.node if call.link else self.directory.leaders[call.slot]
         if call.reason:
             why.append(call.reason)
@@ -256,7 +260,7 @@ class Core:
         effects = contacts.take_effects()
         effects.poll_at = min(calls.next_sweep(), waiters.next_sweep(), contacts.watch_at)
         for _, frame in effects.sends:
-            frame.client = self._id
+            frame.client, frame.lasting_id = self._id, contacts.lasting_id
             frame.answered_below = next(iter(calls.by_number), self._next_number)
         return effects
 

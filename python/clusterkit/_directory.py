@@ -73,6 +73,9 @@ class Directory:
         # Clients with the same seeds do not all begin with the same one.
         self._turn = RANDOM.randrange(len(self.nodes))
 
+    def seeds(self) -> list[Node]:
+        return [node for address, node in self.nodes.items() if address in self._seeds]
+
     def ready_links(self) -> list[Link]:
         return [link for link in self.links if link.hello is not None]
 

@@ -20,13 +20,13 @@ MAX_TABLE_NODES, _MAX_REPLICAS, _MAX_HOST_BYTES, _MAX_ZONE_BYTES = 16384, 16, 25
 # module to one version of the protobuf package. A test compares both.
 SCHEMA = {
     "Requests": "requests:*Request client:fixed64 answered_below:uint64 wants_table:bool ping:bool "
-                "cancel:*uint64",
+                "cancel:*uint64 lasting_id:fixed64",
     "Request": "number:uint64 slot:uint32 data:bytes write:bool fast:bool once:bool since:sfixed64 "
                "owner:bool wait_ms:uint32 until_not:bytes at_replica:bool max_age_us:uint64 "
                "page:bool timeout_ms:uint32",
     "Answers": "answers:*Answer time:sfixed64 hello:Hello table:Table lacks_once:bool "
                "farewell:bytes version:Version waiting:*uint64",
-    "Version": "cluster:fixed64 generation:uint64 number:uint64",
+    "Version": "cluster:fixed64 generation:uint64 number:uint64 lasting_id:fixed64",
     "Hello": "cluster_name:bytes max_request_bytes:uint64 max_frame_bytes:uint64 names_owners:bool "
              "extends_reads:bool tracks_calls:bool",
     "Address": "host:bytes port:uint32 zone:bytes",

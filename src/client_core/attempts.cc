@@ -38,6 +38,7 @@ ClientCore::Effects ClientCore::Impl::Poll(Instant now) {
   }
   for (Effects::Send& send : effects_.sends) {
     send.requests.client = id_;
+    send.requests.lasting_id = lasting_id_;
     send.requests.answered_below =
         calls_.by_number.empty() ? next_number_ : calls_.by_number.begin()->first;
   }

@@ -1,6 +1,7 @@
 #include "clusterkit/client_core.h"
 
 #include <algorithm>
+#include <ranges>
 #include <utility>
 
 #include "absl/strings/cord.h"
@@ -84,11 +85,18 @@ std::optional<ClientCore::Impl::Calls::iterator> ClientCore::Impl::Find(uint64_t
 void ClientCore::Impl::OnAnswers(LinkId link, client::Answers answers, Instant now) {
   KnownNode* const node = directory_.Find(link);
   if (node == nullptr) return;
-  if (!node->ready()) {
-    const absl::Status greeted = answers.hello
-                                     ? Greet(*node, *std::move(answers.hello))
-                                     : absl::FailedPreconditionError("the node has sent no hello");
-    if (!greeted.ok()) return Lose(*node, greeted, now);
+  const bool is_first = !node->ready();
+  absl::Status usable;
+  if (is_first) {
+    usable = answers.hello ? CheckName(*answers.hello)
+                           : absl::FailedPreconditionError("the node has sent no hello");
+  }
+  if (usable.ok()) usable = Pin(answers.version);
+  if (!usable.ok()) return Lose(*node, usable, now);
+  if (is_first) {
+    node->hello = std::move(answers.hello);
+    node->trouble = absl::OkStatus();
+    greeted_ = true;
     OnRoutes(now);
   }
   node->awaited_since = Instant::InfiniteFuture();
@@ -110,17 +118,23 @@ void ClientCore::Impl::OnAnswers(LinkId link, client::Answers answers, Instant n
   if (!answers.farewell.empty()) Lose(*node, absl::UnavailableError(answers.farewell), now);
 }
 
-absl::Status ClientCore::Impl::Greet(KnownNode& node, client::Hello hello) {
+absl::Status ClientCore::Impl::CheckName(const client::Hello& hello) {
   if (!options_.cluster_name) options_.cluster_name = hello.cluster_name;
   if (hello.cluster_name != *options_.cluster_name) {
     return absl::FailedPreconditionError(
         absl::StrCat("this node is of the cluster \"", hello.cluster_name.substr(0, 64),
                      "\", and not of \"", options_.cluster_name->substr(0, 64), "\""));
   }
-  node.hello = std::move(hello);
-  node.trouble = absl::OkStatus();
-  greeted_ = true;
   return absl::OkStatus();
+}
+
+absl::Status ClientCore::Impl::Pin(const std::optional<client::Version>& version) {
+  if (!version || version->lasting_id == 0) return absl::OkStatus();
+  if (lasting_id_ == 0) lasting_id_ = version->lasting_id;
+  if (version->lasting_id == lasting_id_) return absl::OkStatus();
+  return absl::FailedPreconditionError(absl::StrCat(
+      "this node is of another cluster than ", absl::Hex(lasting_id_, absl::kZeroPad16),
+      ", which this client has used: to use that other one, make a new client"));
 }
 
 // Notes which answers have shown data of the slot. An error of the state machine is one of them.
@@ -311,6 +325,16 @@ void ClientCore::Impl::Expire(Calls::iterator entry, Instant now) {
   } else if (node != nullptr && (open.link || !node->ready())) {
     const std::string trouble = client::TroubleOf(*node);
     if (trouble != open.reason) absl::StrAppend(&why, "; ", trouble);
+  }
+  // No later call will fare better while only other clusters answer.
+  const auto nodes = directory_.nodes() | std::views::values;
+  const auto foreign = std::ranges::find_if(nodes, [](const KnownNode& other) {
+    return other.seed && absl::IsFailedPrecondition(other.trouble);
+  });
+  if (foreign != nodes.end() && directory_.AnyReady() == nullptr) {
+    return Fail(entry, absl::StatusCode::kFailedPrecondition,
+                absl::StrCat("no node of this client's cluster answers for slot ",
+                             open.call.slot.value, "; ", client::TroubleOf(*foreign)));
   }
   Fail(entry, absl::StatusCode::kDeadlineExceeded, why);
 }

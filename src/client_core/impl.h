@@ -92,7 +92,9 @@ class ClientCore::Impl {
     Instant until;
   };
 
-  absl::Status Greet(KnownNode& node, client::Hello hello);
+  absl::Status CheckName(const client::Hello& hello);
+  // FailedPrecondition: the node is of another cluster than the first that has shown its id.
+  absl::Status Pin(const std::optional<client::Version>& version);
   std::optional<Calls::iterator> Find(uint64_t number);
   // `behind`: the node's redirections are older than what this client knows.
   void OnAnswer(KnownNode& node, client::Answer& answer, bool behind, Instant now);
@@ -145,6 +147,7 @@ class ClientCore::Impl {
   client::Backoff table_backoff_;
   Instant table_at_ = Instant::InfinitePast();  // No table is asked for before this.
   bool greeted_ = false;
+  uint64_t lasting_id_ = 0;  // Zero: no cluster has answered yet.
   bool shut_down_ = false;
   Effects effects_;
   std::map<LinkId, Batch> batches_;  // The frames in `effects_` that still take requests.

@@ -10,11 +10,14 @@
 #include <string_view>
 #include <vector>
 
+#include "clusterkit/bootstrap.h"
 #include "commands/session.h"
 #include "ops/slot_owner.h"
 
 namespace clusterkit::ctl {
 
+// `order.without` has addresses for clients.
+absl::Status Bootstrap(const Session& session, const BootstrapOrder& order);
 absl::Status Remove(Session& session, const std::string& name);
 absl::Status Rebalance(const Session& session, bool dry_run);
 absl::Status SetPaused(const Session& session, bool paused);

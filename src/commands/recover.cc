@@ -36,21 +36,6 @@ absl::Status CheckVerdicts(const Overview& overview) {
   return absl::OkStatus();
 }
 
-// A node that is only waiting for its admission must not become a rival of its group.
-absl::Status CheckNoMemberWorks(const Overview& overview) {
-  const auto ready = std::ranges::find_if(
-      overview.nodes(), [](const Overview::Node& node) { return node.own().ready(); });
-  if (ready == overview.nodes().end()) return absl::OkStatus();
-  return absl::FailedPreconditionError(absl::StrCat(
-      "the member ", ops::Roster(overview).NameOf(ready->id()),
-      " works, so a new group would give slots two owners: wait until this node has joined it"));
-}
-
-absl::Status CheckPlan(const v1::Losses& losses, const Overview& overview) {
-  CLUSTERKIT_RETURN_IF_ERROR(CheckVerdicts(overview));
-  return losses.founds_group() ? CheckNoMemberWorks(overview) : absl::OkStatus();
-}
-
 // The slots that some surviving copy of the shard lacks, as far as its node has answered.
 SlotSet AbsentFrom(const std::string& shard, const Overview& overview) {
   SlotSet slots;
@@ -89,15 +74,6 @@ void SayAbsentSlots(const Session& session, const v1::Losses::Shard& loss,
 
 void SayLosses(const Session& session, const v1::Losses& losses, const Overview& overview) {
   const ops::Roster roster(overview);
-  if (losses.founds_group()) {
-    session.Say(
-        absl::StrCat("Node ", roster.NameOf(overview.self()),
-                     " is no member of a group. It founds a new one alone, takes all slots, "
-                     "and lets the other nodes join."));
-    session.Say(
-        "If members still work where this node cannot reach them, each slot has two owners until "
-        "the groups meet. A configuration that this node has not seen is lost.");
-  }
   if (!losses.lost_voters().empty()) {
     session.Say(absl::StrCat(
         "No majority is left. These voters are given up, and must never run with their ",
@@ -200,7 +176,7 @@ absl::Status Recover(Session& session) {
   Overview::Node node = NewestNode(overview);
   CLUSTERKIT_ASSIGN_OR_RETURN(const v1::OperatorResponse plan, AskForPlan(session, node, overview));
   const v1::Losses& losses = plan.losses();
-  if (losses.lost_voters().empty() && losses.shards().empty() && !losses.founds_group()) {
+  if (losses.lost_voters().empty() && losses.shards().empty()) {
     session.Say(absl::StrCat("nothing is to be recovered: a majority of the voters ",
                              overview.group() ? "runs" : "and an in-sync copy of each shard run"));
     return absl::OkStatus();
@@ -208,16 +184,13 @@ absl::Status Recover(Session& session) {
   // Only that node has judged all members by now.
   if (node.id() != overview.self()) session.set_address(ops::AddressOf(node));
   CLUSTERKIT_ASSIGN_OR_RETURN(overview, session.Look());
-  CLUSTERKIT_RETURN_IF_ERROR(CheckPlan(losses, overview));
+  CLUSTERKIT_RETURN_IF_ERROR(CheckVerdicts(overview));
   SayLosses(session, losses, overview);
   SayDamagedFolders(session, overview);
-  CLUSTERKIT_RETURN_IF_ERROR(session.console().Confirm(
-      losses.founds_group()
-          ? "Have all former members ended, so that this node may found a new group?"
-          : "Give this up for good?"));
+  CLUSTERKIT_RETURN_IF_ERROR(session.console().Confirm("Give this up for good?"));
   // A node that was started while the operator thought about it makes the plan void.
   CLUSTERKIT_ASSIGN_OR_RETURN(const Overview latest, session.Look());
-  CLUSTERKIT_RETURN_IF_ERROR(CheckPlan(losses, latest));
+  CLUSTERKIT_RETURN_IF_ERROR(CheckVerdicts(latest));
   v1::OperatorRequest request;
   *request.mutable_recover() = losses;
   CLUSTERKIT_RETURN_IF_ERROR(AskUntilHeard(session, node, request, latest).status());
@@ -227,7 +200,6 @@ absl::Status Recover(Session& session) {
     const auto is_led = [&](const Overview::Shard& shard) {
       return shard.slots().empty() || roster.IsOnline(shard.primary());
     };
-    if (losses.founds_group() && (!now.record().member() || now.shards().empty())) return false;
     if (now.spare_voters() < 0 || now.record().needs_recovery() ||
         !std::ranges::all_of(now.shards(), is_led))
       return false;

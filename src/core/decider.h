@@ -15,6 +15,7 @@
 #include "absl/functional/function_ref.h"
 #include "absl/status/status.h"
 #include "absl/status/statusor.h"
+#include "clusterkit/bootstrap.h"
 #include "clusterkit/cluster_view.h"
 #include "clusterkit/message.h"
 #include "clusterkit/metrics.h"
@@ -98,6 +99,9 @@ class Decider {
   // Returns whether this node adds the nodes of which peers tell.
   virtual bool LearnsByGossip() const { return true; }
   virtual std::string WhyNoCluster() const { return {}; }  // See SeedPort.
+  virtual absl::Status Bootstrap(const BootstrapOrder& /*order*/) {
+    return absl::AlreadyExistsError("this node knows a cluster already, and needs no bootstrap");
+  }
   // Returns whom to tell of a change in the health of `node`, ascending. Empty: as in a mesh.
   virtual std::vector<NodeId> WhomItConcerns(const NodeId& /*node*/) const { return {}; }
   // Returns whether an election may still replace a failed node of `shard`, which then stays FAIL.

@@ -112,6 +112,7 @@ class NodeCore::Impl final : public NodeCore, private record::SeedPort {
   void OnSeeds(const record::Seeds& seeds, Instant now) override;
   bool TakeLookupWish() override { return seeds_.TakeLookupWish(); }
   std::string WhyNoCluster() override { return decider_->WhyNoCluster(); }
+  absl::Status Bootstrap(const BootstrapOrder& order, Instant now) override;
   void UseArbiter(Instant now) override;
   std::optional<record::ArbiterCall> TakeArbiterCall(Instant now) override;
   void OnArbiterAnswer(const record::ArbiterAnswer& answer, Instant now) override;

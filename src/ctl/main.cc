@@ -24,6 +24,9 @@
 #include "clusterkit/tls/tls.h"
 #endif
 
+ABSL_FLAG(int, expect, 0, "so many nodes suffice, whatever their own --expect says");
+ABSL_FLAG(std::string, without, "",
+          "addresses, joined by commas, at which no member will ever run");
 ABSL_FLAG(bool, dry_run, false, "print the steps and their bytes, and change nothing");
 ABSL_FLAG(absl::Duration, timeout, absl::ZeroDuration(),
           "how long to wait for the end: above zero, as 90s, 2h or inf");
@@ -47,6 +50,23 @@ struct Command {
   Exit (*run)(Session&, const Arguments&);
 };
 
+Exit Misused(const absl::Status& why, const char* hint) {
+  ExplainInJson(why);
+  Fail(absl::InvalidArgumentError(absl::StrCat(why.message(), hint)));
+  return Exit::kUsage;
+}
+
+Exit RunBootstrap(Session& session, const Arguments& /*arguments*/) {
+  BootstrapOrder order{.expect = absl::GetFlag(FLAGS_expect)};
+  const std::vector<std::string> without =
+      absl::StrSplit(absl::GetFlag(FLAGS_without), absl::ByAnyChar(", "), absl::SkipEmpty());
+  for (const std::string& text : without) {
+    const absl::StatusOr<Endpoint> address = ParseAddress(text);
+    if (!address.ok()) return Misused(address.status(), "; see --without");
+    order.without.push_back(*address);
+  }
+  return ExitOf(Bootstrap(session, order));
+}
 Exit RunRemove(Session& session, const Arguments& arguments) {
   return ExitOf(Remove(session, arguments[0]));
 }
@@ -76,6 +96,12 @@ Exit RunRecover(Session& session, const Arguments& /*arguments*/) {
 
 std::vector<Command> Commands() {
   return {
+      {kForAll,
+       "bootstrap",
+       "",
+       {"expect", "without"},
+       "begin a new cluster of the nodes that wait; for a first start only",
+       RunBootstrap},
       {kForAll,
        "status",
        "",
@@ -285,12 +311,6 @@ absl::StatusOr<std::unique_ptr<SecureChannels>> LoadSecurity() {
   return absl::UnimplementedError(
       "clusterkit was built without TLS: install OpenSSL 3, and build anew");
 #endif
-}
-
-Exit Misused(const absl::Status& why, const char* hint) {
-  ExplainInJson(why);
-  Fail(absl::InvalidArgumentError(absl::StrCat(why.message(), hint)));
-  return Exit::kUsage;
 }
 
 Exit Run(const Arguments& all) {

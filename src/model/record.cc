@@ -15,7 +15,6 @@ std::string Describe(const RecoveryPlan& plan) {
     parts.push_back(absl::StrCat("the voters ", absl::StrJoin(plan.lost_voters, ", ", name),
                                  " are given up, and any shard may lose its latest safe writes"));
   }
-  if (plan.founds_group) parts.emplace_back("this node founds a new group alone");
   for (const RecoveryPlan::Shard& shard : plan.shards) {
     parts.push_back(absl::StrCat(
         shard.slots.Count(), " slots ",

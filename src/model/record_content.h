@@ -122,6 +122,7 @@ struct Generation {
   uint64_t count = 0;
   uint64_t parent = 0;  // The cluster id before.
   Stamp base;           // The parent's version that this generation began from.
+  uint64_t first = 0;   // The cluster id of the first generation. See LastingId().
 };
 
 struct Content {
@@ -195,6 +196,13 @@ struct Content {
   // The parent of the row still exports slots to it.
   bool IsSplitting(const Row& row) const;
 };
+
+// See RecordStatus::lasting_id. A recovery by release 0.4 has stored only the parent.
+inline uint64_t LastingId(const Version& version) {
+  const Generation& generation = version.content->generation;
+  if (generation.first != 0) return generation.first;
+  return generation.parent != 0 ? generation.parent : version.cluster;
+}
 
 class ShardIndex;
 

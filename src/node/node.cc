@@ -165,7 +165,8 @@ class Node::Impl final : public Transport::Handler, public Pump::Source {
     CLUSTERKIT_RETURN_IF_ERROR(CheckHandlers(ownership.grants));
     CLUSTERKIT_ASSIGN_OR_RETURN(
         const SeedOptions seeds,
-        CheckedSeeds({ownership.seeds, ownership.expect, /*copies=*/1, ownership.look_up}));
+        CheckedSeeds({ownership.seeds, ownership.expect, /*copies=*/1, ownership.look_up,
+                      /*keeps_data=*/false, ownership.bootstrap}));
     GroupMember::Ports ports{
         node, *deps_.loop,
         [this](auto report) { core_->ReportOwner(std::move(report), deps_.loop->Now()); },
@@ -452,6 +453,11 @@ void Node::UseSeedPort(absl::FunctionRef<void(record::SeedPort&, Instant now)> u
 }
 void Node::WatchViews(std::function<void()> watcher) { impl_->WatchViews(std::move(watcher)); }
 
+absl::Status Node::Bootstrap(const BootstrapOrder& order) {
+  CLUSTERKIT_RETURN_IF_ERROR(CheckOrder(order));
+  return impl_->Command(
+      [&](NodeCore& core, Instant now) { return core.seed_port().Bootstrap(order, now); });
+}
 absl::Status Node::Meet(const Endpoint& bus) {
   return impl_->Command([&](NodeCore& core, Instant now) { return core.Meet(bus, now); });
 }

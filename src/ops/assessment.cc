@@ -46,6 +46,7 @@ class Assessor {
     LookAtFatalCalls();
     LookAtZones();
     LookAtVoters();
+    LookAtBootstrap();
     if (result_.paused) {
       findings_.Add(State::kOk, "placement is paused: nothing is repaired or moved", "to go on",
                     "resume");
@@ -68,14 +69,17 @@ class Assessor {
     if ((overview_.shards().empty() && !(overview_.group() && overview_.has_record())) || outside) {
       constexpr char kWait[] =
           "wait for the founding or the admission; the node's log says what it waits for";
-      const bool may_found = overview_.group() && !has_arbiter_;
-      findings_.Add(
-          State::kDown,
-          outside             ? absl::StrCat("this node is no member of its ", whole())
-          : overview_.group() ? "no group exists yet"
-                              : "no shard exists yet",
-          absl::StrCat(kWait, may_found ? "; if no member runs anywhere, and none will come" : ""),
-          may_found ? "recover" : "");
+      const Overview::Node* self = roster_.Find(overview_.self());
+      const bool needs_order =
+          !outside && !overview_.has_record() && self != nullptr && self->own().manual_bootstrap();
+      findings_.Add(State::kDown,
+                    outside             ? absl::StrCat("this node is no member of its ", whole())
+                    : overview_.group() ? "no group exists yet"
+                                        : "no shard exists yet",
+                    needs_order ? "this node has found no member at its seeds, and its log says "
+                                  "more; if this is the first start, or no member will ever return"
+                                : kWait,
+                    needs_order ? "bootstrap" : "");
       return false;
     }
     const char* const way_out =
@@ -234,6 +238,15 @@ class Assessor {
     findings_.Add(State::kOk, absl::StrCat("after a stop of all ", noun_, "s, the ", whole(),
                                            " needs ", voters.size() / 2 + 1,
                                            " of its voters: ", absl::StrJoin(voters, ", ")));
+  }
+
+  void LookAtBootstrap() {
+    const auto is_manual = [](const Overview::Node& node) { return node.own().manual_bootstrap(); };
+    if (!overview_.group() || !overview_.record().member() ||
+        std::ranges::none_of(overview_.nodes(), is_manual))
+      return;
+    findings_.Add(State::kOk,
+                  "the group has no arbiter, so it needs a new bootstrap if all members are lost");
   }
 
   void LookAtAbsent(const Overview::Node& node, const std::string& name) {

@@ -105,17 +105,26 @@ constexpr char kHelpOfNoCrashEvidence[] =
     "firewall rejects connections";
 
 constexpr Flag kServerFlags[] = {
-    {"--seeds", "ADDRESS,...",
-     "some nodes, or a DNS name of all; this node joins their cluster, or\n"
-     "bootstraps one with them",
-     "some members, or a DNS name of all; this member joins their group, or\n"
-     "bootstraps one with them",
+    {"--seeds", "ADDRESS,...", "some nodes, or a DNS name of all; this node joins their cluster",
+     "some members, or a DNS name of all; this member joins their group",
      [](FlagText value, Group::Options& options) {
        const absl::Status taken = TakeAddresses(value, options.server.seeds);
        return NeedsUnless(taken.ok(), absl::StrCat("addresses: ", taken.message()));
      }},
-    {"--expect", "N", "a bootstrap waits for so many nodes (the number of seeds)",
-     "a bootstrap waits for so many members (the number of seeds)",
+    {"--bootstrap", "MODE",
+     "manual: a new cluster waits for clusterkit-ctl ADDRESS bootstrap;\n"
+     "automatic: it begins when all seeds have answered as new nodes\n"
+     "(manual; automatic with loopback seeds and data in memory)",
+     "manual: a new group waits for clusterkit-ctl ADDRESS bootstrap;\n"
+     "automatic: it begins when all seeds have answered as new members\n"
+     "(manual; automatic with loopback seeds)",
+     [](FlagText value, Group::Options& options) {
+       options.server.bootstrap =
+           value == "automatic" ? BootstrapMode::kAutomatic : BootstrapMode::kManual;
+       return NeedsUnless(value == "manual" || value == "automatic", "manual or automatic");
+     }},
+    {"--expect", "N", "a bootstrap needs so many nodes (the number of seeds; 3 for a DNS name)",
+     "a bootstrap needs so many members (the number of seeds; 3 for a name)",
      [](FlagText value, Group::Options& options) {
        return TakeNumber(value, "a number of nodes", 1, INT_MAX, options.server.expect);
      }},

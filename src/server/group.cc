@@ -13,6 +13,7 @@
 #include "os/origin.h"
 #include "os/within_exit.h"
 #include "server/group_calls.h"
+#include "server_core/settings.h"
 #include "uv/host_signals.h"
 
 namespace clusterkit {
@@ -113,6 +114,14 @@ Group::~Group() {
   } else {
     impl_->thread->Finish();
   }
+}
+
+absl::Status Group::Bootstrap(BootstrapOrder order) {
+  for (Endpoint& address : order.without) address = BusOf(address);
+  absl::Status taken;
+  CLUSTERKIT_RETURN_IF_ERROR(
+      impl_->thread->Call([&](Server& server) { taken = server.node().Bootstrap(order); }));
+  return taken;
 }
 
 absl::StatusOr<uint64_t> Group::SetConfig(std::string value, std::optional<uint64_t> if_version) {

@@ -54,6 +54,10 @@ absl::Status CheckNames(const ServerOptions& options) {
 absl::Status CheckSeedOptions(const ServerOptions& options) {
   CLUSTERKIT_RETURN_IF_ERROR(CheckNames(options));
   if (options.seeds.empty()) {
+    if (options.bootstrap) {
+      return absl::InvalidArgumentError(
+          "--bootstrap concerns nodes with seeds: name some with --seeds, or leave it out");
+    }
     if (options.expect == 0) return absl::OkStatus();
     return absl::InvalidArgumentError(
         "--expect counts the nodes that seeds lead to: name some with --seeds, or leave it out");

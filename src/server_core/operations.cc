@@ -9,6 +9,7 @@
 #include "base/status_macros.h"
 #include "model/guest.h"
 #include "ops/assessment.h"
+#include "server_core/settings.h"
 
 namespace clusterkit {
 namespace {
@@ -21,7 +22,6 @@ absl::Duration TimeOfRequest(uint64_t ms) {
 v1::Losses LossesOf(const RecoveryPlan& plan) {
   v1::Losses losses;
   losses.set_cluster_id(plan.cluster_id);
-  losses.set_founds_group(plan.founds_group);
   for (const NodeId& voter : plan.lost_voters) losses.add_lost_voters(voter.ToHex());
   for (const RecoveryPlan::Shard& lost : plan.shards) {
     v1::Losses::Shard& shard = *losses.add_shards();
@@ -55,15 +55,17 @@ Operations::Operations(const ServerOptions& options, Node& node, Service* servic
 }
 
 ops::Overview Operations::Look(const ServiceReport& report) const {
-  if (service_ != nullptr) {
-    return OverviewOf(node_, service_->status(), report, options_, departure_, Time(),
-                      readiness_.IsBehind(report, node_.view()->self().id, ports_.now()));
-  }
-  ops::Overview overview = OverviewOf(node_, StatusOfGroup(node_, *group_, ports_.now()), report,
-                                      options_, departure_, Time());
-  PutGroup(node_, ports_.now(), overview);
+  ops::Overview overview =
+      service_ != nullptr
+          ? OverviewOf(node_, service_->status(), report, options_, departure_, Time(),
+                       readiness_.IsBehind(report, node_.view()->self().id, ports_.now()))
+          : OverviewOf(node_, StatusOfGroup(node_, *group_, ports_.now()), report, options_,
+                       departure_, Time());
+  if (service_ == nullptr) PutGroup(node_, ports_.now(), overview);
   for (ops::Overview::Node& node : *overview.mutable_nodes()) {
     if (!node.has_own()) continue;
+    node.mutable_own()->set_manual_bootstrap(manual_bootstrap_);
+    if (service_ != nullptr) continue;
     node.mutable_own()->set_has_arbiter(group_->arbiter != nullptr);
     if (!overview.has_record()) node.mutable_own()->set_arbiter_trouble(arbiter_trouble_);
   }
@@ -181,6 +183,8 @@ absl::Status Operations::Execute(const v1::OperatorRequest& request,
       return absl::OkStatus();
     case Request::kPause:
       return Pause(request.pause().paused());
+    case Request::kBootstrap:
+      return Bootstrap(request.bootstrap());
     case Request::kPlanRecovery:
       return PlanRecovery(*response.mutable_losses());
     case Request::kRecover:
@@ -277,6 +281,15 @@ absl::Status Operations::Pause(bool paused) {
   if (report.policy.paused != paused)
     Tell(paused ? "has paused placement" : "has resumed placement");
   service_->PauseCluster(paused);
+  return absl::OkStatus();
+}
+
+absl::Status Operations::Bootstrap(const v1::OperatorRequest::Bootstrap& request) {
+  BootstrapOrder order{.expect = request.expect()};
+  for (const auto& address : request.without())
+    order.without.push_back(BusOf({address.host(), static_cast<uint16_t>(address.port())}));
+  CLUSTERKIT_RETURN_IF_ERROR(node_.Bootstrap(order));
+  if (!std::exchange(told_bootstrap_, true)) Tell("has ordered a bootstrap");
   return absl::OkStatus();
 }
 

@@ -27,6 +27,8 @@ class Operations final : public FrameHandler {
   Operations(const ServerOptions& options, Node& node, Service* service, const Ownership* group,
              const Service::Ports& ports, FramedPort& connections, RemovalCheck check_founding);
 
+  // See Overview::Own::manual_bootstrap.
+  void set_manual_bootstrap(bool manual) { manual_bootstrap_ = manual; }
   // For a service only. `ready` is that of Service::Status.
   void Tick(bool ready) { readiness_.Tick(*service_, *node_.view(), ready, ports_.now()); }
   void OnEvent(const Event& event);
@@ -56,6 +58,7 @@ class Operations final : public FrameHandler {
   absl::Status Forget(const std::string& id);
   absl::Status HandOver(absl::Duration at_most);
   absl::Status Pause(bool paused);
+  absl::Status Bootstrap(const v1::OperatorRequest::Bootstrap& request);
   absl::Status PlanRecovery(v1::Losses& losses);
   absl::Status Recover(const v1::Losses& accepted);
   void Tell(const std::string& deed) const;
@@ -68,6 +71,8 @@ class Operations final : public FrameHandler {
   FramedPort& connections_;
   const RemovalCheck check_founding_;
   DepartureState departure_;
+  bool manual_bootstrap_ = false;
+  bool told_bootstrap_ = false;  // The tool repeats its order, and the log needs it once.
   Readiness readiness_;
   std::string arbiter_trouble_;  // For a node that has no cluster metadata, and so no RecordStatus.
   std::optional<BackupSource> backups_;  // With a service.

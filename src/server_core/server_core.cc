@@ -7,6 +7,7 @@
 #include "absl/strings/str_cat.h"
 #include "base/status_macros.h"
 #include "clusterkit/service/report.h"
+#include "node/bootstrap/seeds.h"
 #include "service/context.h"
 #include "service/single/founding.h"
 #include "service/single/guest_ports.h"
@@ -38,7 +39,10 @@ absl::StatusOr<ServerData> ServerData::Open(StateMachines& machines,
 }
 
 ServerCore::ServerCore(const ServerOptions& options, const ServerData& data, Ports ports)
-    : options_(options), ports_(std::move(ports)), group_(data.group) {
+    : options_(options),
+      ports_(std::move(ports)),
+      group_(data.group),
+      durable_(data.machines != nullptr && data.machines->Durable()) {
   if (data.one != nullptr) {
     service_.emplace(options.service, data.one, ports_.service);
   } else if (!group_) {
@@ -62,6 +66,7 @@ absl::Status ServerCore::JoinGroup(Service::Seeds seeds) {
   Ownership ownership = group_.value_or(Ownership());
   ownership.seeds = std::move(seeds.buses);
   ownership.expect = seeds.expect;
+  ownership.bootstrap = seeds.bootstrap;
   ownership.look_up = std::move(seeds.look_up);
   ownership.weight = options_.service.placement.weight;
   return node_->JoinGroup(std::move(ownership));
@@ -73,6 +78,11 @@ absl::Status ServerCore::Start(Node* node, Contacts contacts,
   auto check_founding = [node, founders = contacts.founders](const NodeId& leaving) {
     return CheckFoundingSpares(founders, *node->view(), leaving);
   };
+  const bool manual = contacts.seeds && !(group_ && group_->arbiter != nullptr) &&
+                      !SeedOptions{.buses = contacts.seeds->buses,
+                                   .bootstrap = contacts.seeds->bootstrap,
+                                   .durable = durable_}
+                           .IsAutomatic(options_.host);
   CLUSTERKIT_RETURN_IF_ERROR(group_ ? JoinGroup(contacts.seeds.value_or(Service::Seeds()))
                                     : StartService(std::move(contacts), copies_port));
   if (options_.serve_clients)
@@ -80,6 +90,7 @@ absl::Status ServerCore::Start(Node* node, Contacts contacts,
                      ports_.service.post);
   operations_.emplace(options_, *node, service(), group_ ? &*group_ : nullptr, ports_.service,
                       *ports_.clients, std::move(check_founding));
+  operations_->set_manual_bootstrap(manual);
   return absl::OkStatus();
 }
 

@@ -78,6 +78,7 @@ class ServerCore final {
   Node* node_ = nullptr;
   std::optional<FramedClients> clients_;
   const std::optional<Ownership>& group_;
+  const bool durable_;  // See StateMachines::Durable.
   std::optional<Service> service_;
   std::optional<Operations> operations_;
   Certificates certificates_{options_};

@@ -8,6 +8,7 @@ Service::Seeds SeedsOf(const ServerOptions& options) {
   Service::Seeds seeds;
   for (const Endpoint& seed : options.seeds) seeds.buses.push_back(BusOf(seed));
   seeds.expect = options.expect;
+  seeds.bootstrap = options.bootstrap;
   if (options.copies != ServerOptions().copies) seeds.copies = options.copies;
   seeds.copies = options.copies_with_seeds.value_or(seeds.copies);
   return seeds;

@@ -142,6 +142,8 @@ absl::Status Service::Impl::Join(Seeds seeds) {
       CheckedSeeds({std::move(seeds.buses), seeds.expect, seeds.copies, std::move(seeds.look_up)}));
   CLUSTERKIT_RETURN_IF_ERROR(plane_->CheckCopies(checked.copies));
   checked.keeps_data = found_shards_;
+  checked.bootstrap = seeds.bootstrap;
+  checked.durable = machines_ != nullptr && machines_->Durable();
   const SeedPorts ports{context_.node(), [this] { return context_.Now(); },
                         [this](const absl::Status& notice) { context_.Say(notice); }};
   absl::Status started = seeded_.emplace(ports, checked).Start();

@@ -201,6 +201,7 @@ std::string Encode(Requests requests) {
   out.set_answered_below(requests.answered_below);
   out.set_wants_table(requests.wants_table);
   out.set_ping(requests.ping);
+  out.set_lasting_id(requests.lasting_id);
   out.mutable_cancel()->Add(requests.cancel.begin(), requests.cancel.end());
   return ToFrame(out);
 }
@@ -209,6 +210,7 @@ absl::StatusOr<Requests> DecodeRequests(std::string_view frame) {
   FrameArena arena;
   CLUSTERKIT_ASSIGN_OR_RETURN(pb::Requests* const in, ParseOn<pb::Requests>(arena, frame, 0));
   Requests requests{{}, in->client(), in->answered_below(), in->wants_table(), in->ping()};
+  requests.lasting_id = in->lasting_id();
   CLUSTERKIT_ASSIGN_OR_RETURN(requests.cancel, GetNumbers(in->cancel()));
   requests.requests.reserve(static_cast<size_t>(in->requests_size()));
   for (pb::Request& request : *in->mutable_requests()) {
@@ -265,6 +267,7 @@ std::string Encode(Answers answers) {
     out.mutable_version()->set_cluster(answers.version->cluster);
     out.mutable_version()->set_generation(answers.version->generation);
     out.mutable_version()->set_number(answers.version->number);
+    out.mutable_version()->set_lasting_id(answers.version->lasting_id);
   }
   out.mutable_waiting()->Add(answers.waiting.begin(), answers.waiting.end());
   return ToFrame(out);
@@ -304,8 +307,11 @@ absl::StatusOr<Answers> DecodeAnswers(std::string_view frame) {
   }
   answers.lacks_once = in->lacks_once();
   answers.farewell = in->farewell();
-  if (in->has_version())
-    answers.version = {in->version().cluster(), in->version().generation(), in->version().number()};
+  if (in->has_version()) {
+    const pb::Version& version = in->version();
+    answers.version = {version.cluster(), version.generation(), version.number(),
+                       version.lasting_id()};
+  }
   CLUSTERKIT_ASSIGN_OR_RETURN(answers.waiting, GetNumbers(in->waiting()));
   return answers;
 }

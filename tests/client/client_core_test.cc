@@ -488,12 +488,31 @@ TEST_CASE("A node of another cluster at a known address gets no request") {
   CHECK(f.Failed(absl::StatusCode::kDeadlineExceeded, "of the cluster \"other\""));
 }
 
+TEST_CASE("A client stays with the first cluster that has shown its id") {
+  Fixture f;
+  for (const uint16_t port : {1, 2, 3}) f.versions[port] = {.cluster = 5, .lasting_id = 5};
+  CHECK(f.Submit().ok());
+  f.Reply(Kind::kDone);
+  f.results.clear();
+  const bool recovered = GENERATE(false, true);
+  for (const uint16_t port : {1, 2, 3}) {
+    f.versions[port] = {.cluster = 7, .lasting_id = recovered ? 5U : 7U};
+    if (f.links.contains(port)) f.Kill(port);
+  }
+  f.dead.clear();
+  CHECK(f.Submit(true, "x", Seconds(1)).ok());
+  f.Pass(Seconds(1));
+  CHECK(f.arrivals.empty() == !recovered);
+  if (!recovered) CHECK(f.Failed(absl::StatusCode::kFailedPrecondition, "make a new client"));
+}
+
 TEST_CASE("Messages of clients survive their encoding, and lists have limits") {
   Requests requests{{{9, kSlot, std::string("\0\xff", 2), true, true, kNoon}}, 5, 4, true, true};
   CHECK(DecodeRequests(Encode(requests)).value() == requests);
   CHECK(DecodeRequests(Encode(Requests())).value() == Requests());
   CHECK_FALSE(Encode(Requests()).empty());
   requests.requests[0].timeout = Seconds(3);
+  requests.lasting_id = UINT64_MAX;
   requests.cancel.resize(kMaxBatch + 1, 8);
   CHECK(absl::IsResourceExhausted(DecodeRequests(Encode(requests)).status()));
   requests.cancel.pop_back();

@@ -209,6 +209,24 @@ class ConnectionRules:
             self.threads.submit(client.read, "key", "", timeout=0.3))), "the error names it")
         self.assertEqual(self.b.requests, [])
 
+    def test_a_client_stays_with_the_first_cluster_that_has_shown_its_id(self):
+        nodes = self.a, self.b, self.c
+        for node in nodes:
+            node.extra["version"] = {"cluster": 5, "lasting_id": 5}
+        client = self.connect()
+        client.read("key", "")
+        self.assertEqual(self.a.frames[-1].lasting_id, 5)
+        for node in nodes:
+            node.extra["version"] = {"cluster": 7, "lasting_id": 7}
+            if node.links:
+                node.tell_table()
+        until(lambda: not self.a.links, "the client hangs up")
+        asked = [len(node.requests) for node in nodes]
+        error = self.error(self.threads.submit(client.write, "key", "", timeout=1))
+        self.assertEqual(error.code, Code.FAILED_PRECONDITION)
+        self.assertIn("make a new client", str(error))
+        self.assertEqual([len(node.requests) for node in nodes], asked)
+
     def test_a_malformed_frame_ends_its_connection_and_not_the_client(self):
         client = self.connect()
         self.cluster.members = [self.a]

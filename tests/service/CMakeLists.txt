@@ -12,7 +12,8 @@ clusterkit_test(service_sim_test LABEL sim
 
 # Directed tests of whole servers in the simulator.
 clusterkit_test(deployment_test LABEL sim
-  SOURCES containment_test.cc exact_counts_test.cc grants_test.cc guest_plan_test.cc
+  SOURCES bootstrap_test.cc
+          containment_test.cc exact_counts_test.cc grants_test.cc guest_plan_test.cc
           failing_calls_test.cc grey_test.cc guests_test.cc joint_batches_test.cc
           lost_founder_test.cc many_shards_test.cc quick_failover_test.cc reads_test.cc
           seeds_test.cc shared_links_test.cc shared_listener_test.cc time_and_restore_test.cc

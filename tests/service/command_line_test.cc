@@ -172,7 +172,7 @@ TEST_CASE("A command line names seeds, with three copies unless it says otherwis
   CHECK(options->seeds == std::vector<Endpoint>{{"127.0.0.1", 7002}, {"db", 7001}, {"DB", 7001}});
   CHECK((options->zone == "b" && options->cluster_name == "shop" && options->copies == 3));
   const Service::Seeds named = *SeedBuses(*options);
-  CHECK(CheckedSeeds({named.buses, named.expect, named.copies})->expect == 2);
+  CHECK(CheckedSeeds({named.buses, named.expect, named.copies})->expect == 3);
   const auto two = SeedBuses(*FromWords({"7001", "--copies=2", "--seeds=7001", "--expect=5"}));
   CHECK((two->copies == 2 && two->expect == 5));
   CHECK(FromWords({"7001", "7001"})->copies == 2);
@@ -201,6 +201,7 @@ TEST_CASE("Seeds that cannot work are refused with the way out") {
       {"--seeds=0", "1 to 55535"},
       {"--seeds=55536", "1 to 55535"},
       {most + ",7065", "1 to 64"},
+      {"--bootstrap=yes", "manual or automatic"},
       {"--expect=0", "1 or more"},
       {"--expect=1025", "1 to 1024"},
       {"--zone=", "a name"},

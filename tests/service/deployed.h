@@ -83,7 +83,7 @@ class Deployed : public sim::Deployment {
       for (int i = 0; i < setup_.nodes; ++i) options.founders.push_back({absl::StrCat("n", i), 1});
     } else {
       options.seeds = {{kAll, 1}};
-      // With fewer, new nodes that are cut off from all members found a second cluster.
+      options.bootstrap = BootstrapMode::kAutomatic;
       options.expect = std::max(setup_.nodes, number + 1);
     }
     Name name = absl::StrCat("n", number);

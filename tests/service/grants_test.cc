@@ -80,6 +80,7 @@ struct BareGroup {
       diary.configs.emplace_back(version, value);
     };
     Ownership ownership{{cluster.BusOf(seed)}, diary.Handlers(), hear, 100, expect};
+    ownership.bootstrap = BootstrapMode::kAutomatic;
     ownership.keeps_up = [&diary] { return diary.keeps_up; };
     REQUIRE(cluster.node(name).JoinGroup(ownership) == absl::OkStatus());
     return name;

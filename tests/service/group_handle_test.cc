@@ -77,7 +77,9 @@ struct Team {
     REQUIRE(cluster.node(name).JoinGroup({.seeds = {cluster.BusOf("n0")},
                                           .expect = expect,
                                           .worker = &workers[name],
-                                          .partitions = partitions}) == absl::OkStatus());
+                                          .partitions = partitions,
+                                          .bootstrap = BootstrapMode::kAutomatic}) ==
+            absl::OkStatus());
     return name;
   }
   GroupHandle& operator[](const Name& name) { return workers.at(name).group(); }
@@ -145,7 +147,8 @@ TEST_CASE("revoked is called after the last guard, and so is lost without that h
   const bool has_revoked = GENERATE(false, true);
   Team team(0);
   int calls = 0;
-  Ownership ownership{.seeds = {team.cluster.BusOf(team.AddNode())}};
+  Ownership ownership{.seeds = {team.cluster.BusOf(team.AddNode())},
+                      .bootstrap = BootstrapMode::kAutomatic};
   ownership.grants.lost = [&](const Grant&) { calls += has_revoked ? 100 : 1; };
   if (has_revoked) ownership.grants.revoked = [&](const Grant&, auto /*never called*/) { ++calls; };
   REQUIRE(team.cluster.node("n0").JoinGroup(ownership).ok());
@@ -189,7 +192,8 @@ TEST_CASE("a guard that never ends is named in a warning, and delays one move on
 TEST_CASE("a host without the handler lost hears revoked when a guard has taken all the time") {
   Team team(0);
   int revoked = 0;
-  Ownership ownership{.seeds = {team.cluster.BusOf(team.AddNode())}};
+  Ownership ownership{.seeds = {team.cluster.BusOf(team.AddNode())},
+                      .bootstrap = BootstrapMode::kAutomatic};
   ownership.grants.revoked = [&](const Grant& grant, auto) { revoked += grant.slots.Count(); };
   REQUIRE(team.cluster.node("n0").JoinGroup(ownership).ok());
   team.After(Seconds(5));

@@ -86,6 +86,15 @@ struct Workers {
     configs.erase(name);
     REQUIRE(cluster.node(name).JoinGroup(ownership) == absl::OkStatus());
   }
+  // As an operator who takes all other nodes for lost.
+  void Bootstrap(const Names& names) {
+    BootstrapOrder order{.expect = static_cast<int>(names.size())};
+    for (const Name& other : listed) {
+      if (!std::ranges::contains(names, other)) order.without.push_back(cluster.BusOf(other));
+    }
+    const auto taken = [&] { return cluster.node(names.front()).Bootstrap(order).ok(); };
+    REQUIRE(cluster.AdvanceUntil(taken, Seconds(15)));
+  }
   void Lose(const Names& names) {
     for (const Name& name : names) {
       cluster.Crash(name, /*lose_unsynced=*/true, /*host_gone=*/true);
@@ -118,6 +127,7 @@ struct Workers {
   }
   Names Found(int count) {
     Names names = Add(count);
+    if (arbiter == nullptr) Bootstrap(names);
     REQUIRE(Share(names, arbiter != nullptr ? Seconds(15) : Seconds(5)));
     cluster.Advance(Seconds(5));
     return names;
@@ -146,6 +156,7 @@ TEST_CASE("a younger group merges into the elder, and both say so") {
   Workers workers;
   const Names elder = workers.Found(3), younger = workers.Add(4);
   workers.cluster.Partition({younger});
+  workers.Bootstrap(younger);
   REQUIRE(workers.Share(younger, Seconds(10)));
   const bool has_config = GENERATE(true, false);
   if (has_config) workers.SetConfig("n0", "elder");
@@ -170,6 +181,7 @@ TEST_CASE("the last member of a dead group joins a younger one, and not the othe
   workers.Lose({"n0", "n1"});
   const Names younger = workers.Add(3);
   workers.cluster.Partition({younger});
+  workers.Bootstrap(younger);
   REQUIRE(workers.Share(younger, Seconds(10)));
   workers.SetConfig("n3", "younger");
   const uint64_t id = workers.StatusAt("n3").cluster_id;
@@ -215,7 +227,7 @@ TEST_CASE("a group of two goes on if its only voter is killed while its slots mo
   CHECK(workers.Share({names[1]}, Seconds(10)));
 }
 
-TEST_CASE("nodes that were never members found a group when the last member is gone") {
+TEST_CASE("nodes that were never members take the configuration into their new group") {
   Workers workers;
   workers.Found(3);
   workers.SetConfig("n2", "kept");
@@ -224,27 +236,43 @@ TEST_CASE("nodes that were never members found a group when the last member is g
   const Names next = workers.Add(3);
   CHECK_FALSE(workers.Share(next, Seconds(20)));
   workers.Lose({"n2"});
+  CHECK_FALSE(workers.Share(next, Seconds(20)));
+  workers.Bootstrap(next);
   REQUIRE(workers.Share(next, Seconds(15), floor));
   CHECK(workers.configs["n3"].second == "kept");
 }
 
-TEST_CASE("an operator recovers a group at a node that is no member") {
+TEST_CASE("a new node begins a group beside lost addresses only if the operator excludes them") {
   Workers workers;
   workers.Found(3);
   const uint64_t floor = workers.Greatest();
-  const bool has_metadata = GENERATE(true, false);
-  // The name goes on listing the lost nodes, so a new one does not found a group by itself.
-  for (const char* name : {"n0", "n1", "n2"}) {
-    if (name != std::string("n2") || !has_metadata) workers.cluster.Crash(name, true, true);
-  }
+  // The name goes on listing the lost nodes.
+  for (const char* name : {"n0", "n1", "n2"}) workers.cluster.Crash(name, true, true);
   workers.Add(1);
   workers.cluster.Advance(Seconds(20));
   Node& node = workers.cluster.node("n3");
-  REQUIRE((node.view()->record() != nullptr) == has_metadata);
-  const RecoveryPlan plan = node.PlanRecovery().value_or(RecoveryPlan());
-  REQUIRE(plan.founds_group);
-  REQUIRE(node.Recover(plan) == absl::OkStatus());
-  CHECK(workers.Share(has_metadata ? Names{"n2", "n3"} : Names{"n3"}, Seconds(15), floor));
+  CHECK(absl::IsFailedPrecondition(node.PlanRecovery().status()));
+  CHECK(absl::IsUnavailable(node.Bootstrap({.expect = 1})));
+  workers.Bootstrap({"n3"});
+  CHECK(workers.Share({"n3"}, Seconds(15), floor));
+}
+
+TEST_CASE("new nodes at the addresses of most voters do not replace them without an operator") {
+  Workers workers;
+  workers.Found(3);
+  const uint64_t floor = workers.Greatest();
+  for (const char* name : {"n1", "n2"}) {
+    workers.cluster.Crash(name);
+    workers.cluster.SetDisk(name, std::nullopt);
+    REQUIRE(workers.cluster.Restart(name).ok());
+  }
+  workers.cluster.Advance(Seconds(5));
+  const Names all = workers.cluster.names();
+  CHECK_FALSE(
+      workers.cluster.AdvanceUntil([&] { return !workers.Tokens(all).empty(); }, Seconds(40)));
+  Node& survivor = workers.cluster.node("n0");
+  REQUIRE(survivor.Recover(survivor.PlanRecovery().value_or(RecoveryPlan())) == absl::OkStatus());
+  CHECK(workers.Share(all, Seconds(15), floor));
 }
 
 TEST_CASE("tokens grow when all disks go back in time") {

@@ -34,7 +34,8 @@ struct WatchedGroup {
   void Add(const sim::Name& name) {
     REQUIRE(cluster.AddNode(name).ok());
     Worker& worker = workers[name];
-    Ownership ownership{.seeds = {cluster.BusOf("a")}, .expect = 3};
+    Ownership ownership{
+        .seeds = {cluster.BusOf("a")}, .expect = 3, .bootstrap = BootstrapMode::kAutomatic};
     ownership.grants.gained = [&worker](const Grant& grant) {
       worker.gained += grant.slots.Count();
     };

@@ -32,7 +32,9 @@ struct SeededNodes : Deployed {
     ServerOptions options;
     options.node = Options::Loopback();
     for (const Name& seed : seeds) options.seeds.push_back({seed, 1});
-    options.expect = expect;
+    options.expect =
+        expect > 0 ? expect : static_cast<int>(std::set(seeds.begin(), seeds.end()).size());
+    options.bootstrap = BootstrapMode::kAutomatic;
     options.zone = zone;
     REQUIRE(Add(name, options, [](sim::Site& site) { site.has_room = false; }).ok());
   }

@@ -28,7 +28,7 @@ TEST_CASE("A founding waits for distinct nodes, and says so") {
   nodes.Seed("b", {"all"}, 3);
   nodes.cluster.Advance(Seconds(5));
   CHECK(FirstOwner(nodes).empty());
-  CHECK(absl::StrContains(nodes.site("a").notices, "2 of the 3 distinct nodes"));
+  CHECK(absl::StrContains(nodes.site("b").notices, "2 of the 3 distinct nodes"));
   CHECK(absl::StrContains(nodes.site("a").notices, "no address for c"));
   nodes.Seed("c", {"b"});
   REQUIRE(nodes.BecomesWhole());
@@ -58,7 +58,7 @@ TEST_CASE("A later node waits for its seed, and founds nothing") {
   nodes.Seed("b", {"a"});
   nodes.cluster.Advance(Seconds(5));
   CHECK(FirstOwner(nodes).empty());
-  CHECK(absl::StrContains(nodes.site("b").notices, "none of its seeds"));
+  CHECK(absl::StrContains(nodes.site("b").notices, "no address for a"));
 }
 
 TEST_CASE("One node takes safe writes, and the copies needed rise with a second and stay") {
@@ -97,7 +97,7 @@ TEST_CASE("Copies of a shard are in different zones, also those of nodes that co
   check_zones(5);
 }
 
-TEST_CASE("A sole seed that has lost its disk is dialled, and rejoins") {
+TEST_CASE("A sole seed that has lost its disk begins nothing, and rejoins with more seeds") {
   SeededNodes nodes;
   nodes.Seed("a", {"a"});
   REQUIRE(nodes.BecomesWhole());
@@ -117,6 +117,11 @@ TEST_CASE("A sole seed that has lost its disk is dialled, and rejoins") {
     nodes.Restart("b");
     nodes.cluster.Advance(Seconds(3));
   }
+  nodes.Restart("a");
+  nodes.cluster.Advance(Seconds(30));
+  REQUIRE(nodes.View("a")->record() == nullptr);
+  CHECK(absl::StrContains(nodes.site("a").notices, "add its nodes to the seeds"));
+  nodes.site("a").options.seeds.push_back({"c", 1});
   nodes.Restart("a");
   REQUIRE(nodes.BecomesWhole());
   CHECK(nodes.Write().starts_with(written));
@@ -177,7 +182,7 @@ TEST_CASE("A new node does not replace the lost copies of a shard that has had s
   CHECK(nodes.Write().starts_with(written));
 }
 
-TEST_CASE("Founders do not go on without one that is cut off, and may found with others") {
+TEST_CASE("Founders do not go on without one that is cut off, even if others make up for it") {
   SeededNodes nodes;
   for (const Name& name : kThree) nodes.Seed(name, {"all"}, 3);
   nodes.cluster.Advance(Milliseconds(900));
@@ -185,8 +190,7 @@ TEST_CASE("Founders do not go on without one that is cut off, and may found with
   nodes.cluster.Partition({{"a", "b"}});
   for (const char* name : {"d", "e"}) nodes.Seed(name, {"all"}, 3);
   nodes.cluster.Advance(Seconds(25));
-  CHECK(nodes.View("a")->record() == nullptr);
-  CHECK(nodes.View("c")->record() != nullptr);
+  CHECK(nodes.clusters.empty());
   nodes.cluster.Heal();
   CHECK(nodes.BecomesWhole());
   CHECK(nodes.clusters.size() == 1);
@@ -219,15 +223,14 @@ TEST_CASE("A founder that has agreed to a bootstrap goes to no other one") {
   CHECK(nodes.clusters.size() == 1);
 }
 
-TEST_CASE("A founding needs most addresses of a name, whatever the nodes expect") {
+TEST_CASE("A founding needs all addresses of a name, whatever the nodes expect") {
   SeededNodes nodes;
   const std::vector<Name> five = {"a", "b", "c", "d", "e"};
   for (const Name& name : five) nodes.Seed(name, {"all"});
   nodes.cluster.Partition({{"a", "b"}});
   nodes.cluster.Advance(Seconds(8));
-  CHECK(nodes.View("a")->record() == nullptr);
-  CHECK(nodes.View("c")->record() != nullptr);
-  CHECK(nodes.Said("more than half of the 5 addresses of all"));
+  CHECK(nodes.clusters.empty());
+  CHECK(nodes.Said("no new node answers at"));
   nodes.cluster.Heal();
   CHECK(nodes.BecomesWhole());
   CHECK(nodes.clusters.size() == 1);
@@ -249,7 +252,8 @@ TEST_CASE("More founders than a name may have addresses find each other") {
   sim::Cluster cluster(/*seed=*/1, Options::ForGroup());
   cluster.SetThorough(false);
   constexpr int kFounders = SeedOptions::kMaxAddresses + 3;
-  Ownership ownership{.seeds = {{"all", 1}}, .expect = kFounders};
+  Ownership ownership{
+      .seeds = {{"all", 1}}, .expect = kFounders, .bootstrap = BootstrapMode::kAutomatic};
   std::vector<Endpoint> buses;
   ownership.look_up = [&](const Endpoint& /*seed*/, const auto& found) { found(buses); };
   for (int i = 0; i < kFounders; ++i) {
@@ -279,7 +283,11 @@ TEST_CASE("Two clusters of a service stay apart, and each knows which is the eld
   for (const Name& name : kThree) nodes.site(name).options.seeds = {{"all", 1}};
   for (const Name& name : kThree) nodes.Restart(name);
   nodes.cluster.Partition({later});
-  nodes.cluster.Advance(Seconds(5));
+  nodes.cluster.Advance(Seconds(2));
+  BootstrapOrder order;
+  for (const Name& name : kThree) order.without.push_back(nodes.cluster.BusOf(name));
+  REQUIRE(nodes.cluster.node("d").Bootstrap(order) == absl::OkStatus());
+  nodes.cluster.Advance(Seconds(3));
   REQUIRE(nodes.clusters.size() == 2);
   nodes.cluster.Heal();
   nodes.cluster.Advance(Seconds(5));
@@ -453,7 +461,7 @@ TEST_CASE("Bare nodes find each other by seeds, and agree on a record and on the
     options.use_record = true;
     options.voting = Voting::kAlways;
   };
-  SeedOptions seeds{.buses = {}, .expect = 3, .copies = 1};
+  SeedOptions seeds{.buses = {}, .expect = 3, .copies = 1, .bootstrap = BootstrapMode::kAutomatic};
   for (const Name& name : kThree) {
     REQUIRE(cluster.AddNode(name, {.adjust = with_record, .disk = {}}).ok());
     seeds.buses.push_back(cluster.BusOf(name));

@@ -104,6 +104,7 @@ TEST_CASE("the requests of a client have their golden bytes") {
                       .data = "apples",
                       .timeout = absl::Milliseconds(1750)}}}},
       {"cancel", {.cancel = {6, 300}}},
+      {"pinned", {.ping = true, .lasting_id = 0x0102030405060708}},
   };
   CheckGolden("requests", frames, DecodeRequests);
 }
@@ -150,6 +151,7 @@ TEST_CASE("the answers of a node have their golden bytes") {
       {"last_page", {.answers = {{10, Kind::kDone, FormatPage(last_page)}}, .time = kNewYear}},
       {"owner", {.answers = {{5, Kind::kDone, FormatOwner(owner)}}, .time = kNewYear}},
       {"farewell", {.time = kNewYear, .farewell = "a bad frame"}},
+      {"lasting_id", {.time = kNewYear, .version = Version{3, 1, 42, 0x0102030405060708}}},
       {"later_field", {.time = kNewYear}},
       {"waiting", {.time = kNewYear, .waiting = {6, 7}}},
       {"leaderless",

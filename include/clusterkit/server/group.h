@@ -128,6 +128,12 @@ class Group : public GroupHandle {
   // after that callback has returned.
   ~Group();
 
+  // Begins a new group, as `clusterkit-ctl ADDRESS bootstrap` does. Call it at one member, for a
+  // first start, and never from code that runs at each start. `order.without` has addresses like
+  // those of ServerOptions::seeds. The call does not wait until the group exists. Returns the
+  // errors of Node::Bootstrap, and FailedPrecondition if the member has ended.
+  absl::Status Bootstrap(BootstrapOrder order = {});
+
   // Replaces the configuration that all members share, and returns its new version. With
   // `if_version`, the call returns Aborted unless the configuration has that version. The call
   // blocks until the result is known. After a success it also waits up to one second for this

@@ -27,6 +27,7 @@
 #include <vector>
 
 #include "absl/status/statusor.h"
+#include "clusterkit/bootstrap.h"
 #include "clusterkit/event.h"
 #include "clusterkit/log.h"
 #include "clusterkit/node.h"
@@ -43,6 +44,7 @@ namespace clusterkit {
 struct ServerOptions {
   // Parses the arguments of main(), for a program without a configuration of its own:
   //   ADDRESS --seeds=ADDRESS,... [--expect=N] [--shards=N] [--copies=N] [--weight=N]
+  //           [--bootstrap=manual|automatic]
   //           [--zone=NAME] [--cluster-name=NAME] [--directory=PATH] [--restore=DIR]
   //           [--listen=HOST] [--hostname=NAME] [--http-port=PORT] [--copies-port=PORT]
   //           [--log-level=LEVEL] [--node-timeout=TIME] [--quick-detection=on|off]
@@ -106,14 +108,16 @@ struct ServerOptions {
   // ServiceOptions::on_notice.
   std::function<void(const RecordEvent&)> on_record_event = nullptr;
   // The addresses of some present or future nodes, as clients reach them, in any order and
-  // spelling. This node joins their cluster, or bootstraps a new cluster with them if none of them
-  // has one. See Service::Join, and Service::Seeds for the limits. A DNS name may have several
-  // addresses, or none yet, because it is looked up repeatedly on another thread. Needs
-  // Options::allow_record.
+  // spelling. This node joins their cluster; see `bootstrap` for how a new one begins. See
+  // Service::Join, and Service::Seeds for the limits. A DNS name may have several addresses, or
+  // none yet, because it is looked up repeatedly on another thread. Needs Options::allow_record.
   std::vector<Endpoint> seeds = {};
-  // How many distinct nodes must be present before they bootstrap a cluster. Make it more than half
-  // of the nodes that start. 0 means the number of distinct seeds.
+  // How many distinct nodes a bootstrap needs. 0 means the number of distinct seeds, and at least
+  // three if a seed is a DNS name.
   int expect = 0;
+  // Whether a new cluster waits for `clusterkit-ctl ADDRESS bootstrap`. Unset means that it does,
+  // unless the node and all seeds have loopback addresses and the node keeps no data on disk.
+  std::optional<BootstrapMode> bootstrap = std::nullopt;
   // The number of copies of each shard's data, counting the primary, in a cluster that bootstraps
   // from seeds. 1 or more. Unset means 3, or the value of `copies` if that is not 2.
   std::optional<int> copies_with_seeds = std::nullopt;

@@ -76,6 +76,7 @@ class ClientGateway {
     bool flush_due = false;
     bool hello_due = true;
     bool table_due = true;
+    uint64_t told_id = 0;  // The last client::Version::lasting_id that the client was sent.
     size_t open_requests = 0, open_bytes = 0;
     std::shared_ptr<OpenRequests> open;  // Shards look there for requests that are cancelled.
     std::map<uint64_t, size_t> waiters;  // The bytes of each read that waits, by its number.
@@ -113,6 +114,7 @@ class ClientGateway {
   void Add(LinkId link, Peer& peer, client::Answer answer);
   void FlushSoon(LinkId link, Peer& peer);
   void Flush();
+  uint64_t LastingId(const ClusterView& view) const;  // Zero: the node has no cluster.
   void SendFrame(LinkId link, Peer& peer);
 
   Service* const service_;

@@ -25,6 +25,7 @@
 #include "absl/status/status.h"
 #include "absl/status/statusor.h"
 #include "absl/time/time.h"
+#include "clusterkit/bootstrap.h"
 #include "clusterkit/grant.h"
 #include "clusterkit/node.h"
 #include "clusterkit/observer.h"
@@ -216,7 +217,7 @@ class Service : public Observer {
     CallWatch* calls = nullptr;
   };
 
-  // Where a node looks for its cluster, and with whom it bootstraps one if there is none.
+  // Where a node looks for its cluster, and how a new one begins.
   struct Seeds {
     static constexpr size_t kMaxSeeds = 64;
     // Of one seed. Of more, those are used that come first as text.
@@ -226,9 +227,8 @@ class Service : public Observer {
     // The buses of some nodes, present or future, in any order and spelling. This node may be among
     // them. 1 to kMaxSeeds, not counting repetitions.
     std::vector<Endpoint> buses = {};
-    // A bootstrap waits for this many distinct nodes, this one included, and for more than half of
-    // the addresses of each seed that lists this node. Make it more than half of the nodes that
-    // start. At most kMaxExpect. 0 means the number of distinct seeds.
+    // How many distinct nodes a bootstrap needs, this one included. At most kMaxExpect. 0 means the
+    // number of distinct seeds, and at least three if a seed is a DNS name.
     int expect = 0;
     // The number of copies of each shard, counting the primary. 1 or more, and the same at all
     // nodes. PlacementOptions::shards sets the number of shards. Only with one shard in each node,
@@ -240,6 +240,9 @@ class Service : public Observer {
     // `found` may outlive the service. Null: each seed is one bus, which the transport finds.
     using Found = std::function<void(std::vector<Endpoint>)>;
     std::function<void(const Endpoint& seed, Found found)> look_up = {};
+    // Unset means kManual, unless the node and all seeds have loopback addresses and the state
+    // machines are not StateMachines::Durable().
+    std::optional<BootstrapMode> bootstrap = std::nullopt;
   };
 
   // A service with one shard in each node, which is an older mode (docs/internals/older_modes.md).
@@ -279,12 +282,10 @@ class Service : public Observer {
   // replicates the shard with the fewest living copies, or else one that lacks its zone
   // (NodeDetails::kZone).
   //
-  // If no cluster has answered or dialled this node within Options::HandshakeTimeout(), the node
-  // bootstraps a cluster with the new nodes that it knows, once there are `expect` of them.
-  // ServiceOptions::on_notice reports what the node waits for. A node that has its place from
-  // before a restart keeps it. Members go on dialling each address of their seeds at which they
-  // know nobody. Seeds::expect makes the bootstrap of a second cluster unlikely, but not
-  // impossible: docs/internals/service.md lists the cases.
+  // A new cluster begins by Node::Bootstrap, or as Seeds::bootstrap says, and only after no cluster
+  // has answered or dialled its nodes for Options::HandshakeTimeout(). ServiceOptions::on_notice
+  // reports what the node waits for. A node that has its place from before a restart keeps it.
+  // Members go on dialling each address of their seeds at which they know nobody.
   //
   // Sets Options::min_copies_rises, and lowers min_copies to `copies`. So base each
   // Node::Reconfigure on Node::options(). The node's Dialect and StateStore must carry a record

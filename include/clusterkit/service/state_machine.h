@@ -160,6 +160,9 @@ class StateMachines {
   virtual absl::StatusOr<std::unique_ptr<StateMachine>> Open(const ShardId& shard) = 0;
   // The shards of which earlier processes have left data. An error keeps the service from starting.
   virtual absl::StatusOr<std::vector<ShardId>> Stored() { return std::vector<ShardId>(); }
+  // Whether the data outlasts the process. A cluster of such nodes begins only by an operator's
+  // word even on loopback addresses, because a node in the wrong directory looks like a new one.
+  virtual bool Durable() const { return true; }
   // Deletes the data of a shard that has moved to other nodes. After an error it is called again.
   virtual absl::Status Erase(const ShardId& /*shard*/) { return absl::OkStatus(); }
   // On how many threads a Server runs Open(), Erase() and the waits of Sync(), in the order in
@@ -200,6 +203,7 @@ class InMemory final : public StateMachines {
   InMemory() = default;
   explicit InMemory(int apply_threads) : apply_threads_(apply_threads) {}
 
+  bool Durable() const override { return false; }
   int ApplyThreads() const override { return apply_threads_; }
   absl::StatusOr<std::unique_ptr<StateMachine>> Open(const ShardId& /*shard*/) override {
     return std::unique_ptr<StateMachine>(std::make_unique<Machine>());

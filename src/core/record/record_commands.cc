@@ -1,7 +1,6 @@
 // These functions carry out a host's commands in a cluster with metadata.
 
 #include <algorithm>
-#include <functional>
 #include <optional>
 #include <utility>
 #include <variant>
@@ -156,12 +155,11 @@ Recovery RecordDecider::AssessLosses() const {
 }
 
 absl::StatusOr<RecoveryPlan> RecordDecider::PlanRecovery() {
-  if (metadata_.own_row() == nullptr && !options_.group) {
+  if (metadata_.own_row() == nullptr) {
     return absl::FailedPreconditionError("this node is no member: ask a member of the cluster");
   }
   RecoveryPlan plan = AssessLosses().plan;
   if (!plan.empty() && platform_.arbitration.enabled()) return ArbiterNeedsNoRecovery();
-  plan.founds_group = !plan.empty() && metadata_.own_row() == nullptr;
   // A version that takes this node's vote away does not come here before it is committed.
   const Consensus& consensus = metadata_.agreement().consensus();
   if (!plan.lost_voters.empty() || consensus.controller()) return plan;
@@ -204,10 +202,6 @@ absl::Status RecordDecider::Recover(const RecoveryPlan& plan) {
   if (present.empty() || present != plan) {
     return absl::FailedPreconditionError(absl::StrCat("by now ", clusterkit::Describe(present)));
   }
-  if (plan.founds_group) {
-    allegiance_.FoundAlone();
-    return absl::OkStatus();
-  }
   const std::vector<MetadataCommand> commands = AssessLosses().commands;
   if (!plan.lost_voters.empty()) {
     MakeGeneration(commands);
@@ -216,32 +210,6 @@ absl::Status RecordDecider::Recover(const RecoveryPlan& plan) {
   for (const MetadataCommand& command : commands)
     CLUSTERKIT_RETURN_IF_ERROR(commands_.Add(command));
   return absl::OkStatus();
-}
-
-// A group has no data that a recovery could lose, so only the voters' silence needs an operator's
-// word. New nodes at the addresses of all silent members give that word.
-void RecordDecider::RecoverIfReplaced() {
-  const Content& content = metadata_.content();
-  const auto is_replaced = [&](const Seat& seat) {
-    const std::optional<NodeId> successor = absences_.ReplacedBy(seat.node);
-    if (!successor || absences_.AwayFor(seat.node) < 2 * options_.node_timeout) return false;
-    // Members that have only swapped their addresses replace nobody.
-    const Member* former = content.Find(seat.node);
-    const Member* next = content.Find(*successor);
-    return next == nullptr || (former != nullptr && next->bus == former->bus);
-  };
-  if (!metadata_.admitted() || metadata_.newest().voters.IsQuorum(std::not_fn(is_replaced))) return;
-  if (!neighbours_.Survey() || metadata_.agreement().consensus().IsBehind()) return;
-  for (const Member& member : content.members) {
-    // The living member with the least id acts.
-    if (!is_replaced(member.seat) &&
-        (member.seat < metadata_.seat() || !metadata_.Reaches(member.seat)))
-      return;
-  }
-  journal_.Tell({RecordEvent::Kind::kWeaker,
-                 "new nodes have the addresses of most voters, so this member begins a new "
-                 "generation of the group"});
-  MakeGeneration({});
 }
 
 void RecordDecider::MakeGeneration(const std::vector<MetadataCommand>& commands) {

@@ -209,7 +209,6 @@ void RecordDecider::OnCron() {
   neighbours_.OnCron();
   health_subscriber_.OnCron();
   allegiance_.OnCron();
-  if (options_.group && !platform_.arbitration.enabled()) RecoverIfReplaced();
   if (report_.requests.any() || HasHostedRequest()) {
     metadata_.agreement().TellVoters();
     relay_.AskController();

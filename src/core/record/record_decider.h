@@ -126,7 +126,6 @@ class RecordDecider final : public Decider, private Part {
   // Unavailable until this node has heard what all members hold that it can reach.
   absl::Status Survey();
   absl::Status Recover(const RecoveryPlan& plan);
-  void RecoverIfReplaced();
   void MakeGeneration(const std::vector<MetadataCommand>& commands);
   void EnterGeneration(const VersionPtr& first, Entrance::From from);
 

@@ -32,6 +32,7 @@ void Status::Publish(const std::optional<NodeId>& controller, const SlotSet& exp
                      std::shared_ptr<const Hosting> hosting, std::optional<OtherCluster> other) {
   const Version& version = metadata_.applied();
   RecordStatus status{version.cluster, version.content->generation.count, version.stamp.number};
+  status.lasting_id = LastingId(version);
   status.controller = controller;
   status.failures_survived = FailuresSurvived(version);
   if (const int next = FailuresSurvived(metadata_.newest()); next < 0)

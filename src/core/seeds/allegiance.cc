@@ -179,11 +179,6 @@ void Allegiance::AskArbiter() {
   if (arbitration.won()) Leave({"this node gives its group up for the next generation", Known()});
 }
 
-void Allegiance::FoundAlone() {
-  Leave({"an operator has had this node give its group up, and bootstrap a new one", Known(),
-         metadata_.applied().cluster, /*founds_alone=*/true});
-}
-
 Heritage Allegiance::Known() const {
   const Content& newest = *metadata_.agreement().state().accepted->content;
   return {std::min(newest.GreatestToken(), kGreatestToldToken), metadata_.content().config,

@@ -27,8 +27,6 @@ class Allegiance : private Part {
   // `other` is of a node of this application, with another cluster id.
   void OnOtherCluster(const SeedGreeting& other, const std::string& host);
   void OnMandate(const Note& note, Instant sent);
-  // An operator's recovery at a node of a group that is no member.
-  void FoundAlone();
   void OnCron();
   // Call it after the leases have advanced.
   void Advance();

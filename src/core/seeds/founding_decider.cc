@@ -38,9 +38,7 @@ FoundingDecider::FoundingDecider(const Platform& platform, std::optional<VoteLed
 }
 
 FoundingDecider::FoundingDecider(const Platform& platform, const FreshStart& start)
-    : FoundingDecider(platform, std::nullopt, SavedOf(start)) {
-  founds_alone_ = start.founds_alone;
-}
+    : FoundingDecider(platform, std::nullopt, SavedOf(start)) {}
 
 // --- What peers say ------------------------------------------------------------------------------
 
@@ -92,15 +90,7 @@ void FoundingDecider::OnHeader(Link& /*link*/, const Message& message, bool curr
 // --- What happens here ---------------------------------------------------------------------------
 
 absl::Status FoundingDecider::Execute(const Command& command) {
-  if (const auto* recover = std::get_if<command::Recover>(&command)) {
-    const absl::StatusOr<RecoveryPlan> plan = PlanRecovery();
-    if (!plan.ok()) return plan.status();
-    if (*plan != recover->plan)
-      return absl::FailedPreconditionError(absl::StrCat("by now ", clusterkit::Describe(*plan)));
-    founds_alone_ = true;
-    if (sealed()) sealing_.Break();
-    return absl::OkStatus();
-  }
+  if (std::holds_alternative<command::Recover>(command)) return PlanRecovery().status();
   if (options_.group) return absl::FailedPreconditionError("this node has not found its group yet");
   if (sealed() && !std::holds_alternative<command::Reset>(command))
     return absl::FailedPreconditionError(
@@ -111,11 +101,20 @@ absl::Status FoundingDecider::Execute(const Command& command) {
 }
 
 absl::StatusOr<RecoveryPlan> FoundingDecider::PlanRecovery() {
-  if (!options_.group) return Decider::PlanRecovery();
   if (platform_.arbitration.enabled()) return ArbiterNeedsNoRecovery();
-  if (now_ - began_ < options_.HandshakeTimeout())
-    return absl::UnavailableError("this node is still looking for its group: try again soon");
-  return RecoveryPlan{.founds_group = true};
+  return absl::FailedPreconditionError(
+      "this node is no member of a cluster: ask a member, or use bootstrap if none is left");
+}
+
+absl::Status FoundingDecider::Bootstrap(const BootstrapOrder& order) {
+  if (platform_.arbitration.enabled()) {
+    return absl::FailedPreconditionError(
+        "a group with an arbiter begins by itself: if it does not, see what the members log of the "
+        "arbiter");
+  }
+  if (sealed()) return absl::UnavailableError("this node takes part in a bootstrap already");
+  review_due_ = true;
+  return seekers_.TakeOrder(order);
 }
 
 bool FoundingDecider::OnSaved() {
@@ -190,11 +189,9 @@ void FoundingDecider::AskArbiter() {
 
 void FoundingDecider::Propose() {
   if (seekers_.Review()) platform_.heartbeats.Announce();
-  std::optional<Seekers::Plan> plan =
-      founds_alone_ ? seekers_.PlanAlone() : seekers_.PlanFounding(sealing_.ballot());
-  if (!plan || (!founds_alone_ && (HostIsStalled() || !sealing_.MayPropose()))) return;
+  std::optional<Seekers::Plan> plan = seekers_.PlanFounding(sealing_.ballot());
+  if (!plan || HostIsStalled() || !sealing_.MayPropose()) return;
   plan->charter.ballot.cluster = platform_.process.rng.Next() | 1;
-  if (founds_alone_) return FoundAlone(plan->charter);
   const VersionPtr first = FoundingVersion(plan->founders, plan->charter,
                                            platform_.seeds.book().seeds()->copies, options_);
   // Copies of one state file would have one shard.

@@ -54,6 +54,7 @@ class FoundingDecider final : public Decider, private Part {
   const CopySet& AcceptedSet() const override { return no_set_; }
   bool AtRest() const override { return false; }
   absl::StatusOr<RecoveryPlan> PlanRecovery() override;
+  absl::Status Bootstrap(const BootstrapOrder& order) override;
   Instant NextDeadline() const override { return Instant::InfiniteFuture(); }
   void Save(PersistentState& state) const override;
   void Measure(Metrics::Gauges& /*gauges*/) const override {}
@@ -75,11 +76,9 @@ class FoundingDecider final : public Decider, private Part {
   Sealing sealing_;
   Seekers seekers_;
   const CopySet no_set_;
-  const Instant began_ = now_;
   bool review_due_ = true;
-  bool founds_alone_ = false;  // By an operator's word.
   // At most one of these leads to the next decider.
-  VersionPtr shown_, own_;  // A peer's metadata, or what this node has made alone.
+  VersionPtr shown_, own_;  // A peer's metadata, or what an arbiter has let this node make.
   std::optional<FreshStart> fresh_start_;
   std::optional<std::vector<Command>> for_older_mode_;
 };

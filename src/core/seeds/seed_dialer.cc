@@ -152,6 +152,7 @@ bool SeedDialer::OnHello(const Link& link, const Hello& hello) {
   const SeedGreeting& theirs = *hello.seeds;
   if (theirs.by_seed && !known && !book_.LeadsTo(hello.sender)) OnUnknownCaller();
   const SeedGreeting own = OwnGreeting();
+  if (theirs.by_seed && theirs.member && own.cluster == 0) book_.OnInvited(link.remote_host, now_);
   const bool rivals = own.cluster != 0 && theirs.cluster != 0 && own.cluster != theirs.cluster;
   // The caller's trust may be meant for a node that had this address before.
   const bool trusts = rivals && theirs.trusts && NoteCaller(hello.sender);
@@ -164,16 +165,12 @@ bool SeedDialer::OnHello(const Link& link, const Hello& hello) {
 bool SeedDialer::JudgeAnswer(const Link& link, const Hello& hello) {
   const Endpoint bus{link.remote_host, link.remote_port};
   const auto dials = dials_.find(bus);
-  const auto address = book_.addresses().find(bus);
-  if (dials == dials_.end() || address == book_.addresses().end()) return false;
+  if (dials == dials_.end() || !book_.addresses().contains(bus)) return false;
   dials->second.link.reset();
   dials->second.told_silence = false;
   // Only its refusal will show that a node of an earlier release belongs to another cluster.
   if (!hello.seeds) dials->second.next = now_ + options_.HandshakeTimeout();
-  // A name goes on listing a removed node until the orchestrator has ended it.
-  const bool stays_out =
-      ending_.contains(hello.incarnation) ||
-      (address->second.has_answered && !book_.IsSoleAddress(bus) && WasRemoved(hello.sender));
+  const bool stays_out = ending_.contains(hello.incarnation) || WasRemoved(hello.sender);
   return book_.OnAnswer(bus, hello.sender, hello.seeds, OwnGreeting(), now_) && !stays_out;
 }
 

@@ -18,9 +18,9 @@
 
 namespace clusterkit::record {
 
-// Members dial too, so that a node which has lost its disk is invited, and a second cluster is
-// found. The dialler introduces itself only if the peer's hello passes the SeedBook. So nodes of
-// two applications never hear of each other's peers.
+// Members dial too, so that a node which has lost its disk begins no second cluster, and a second
+// cluster is found. The dialler introduces itself only if the peer's hello passes the SeedBook. So
+// nodes of two applications never hear of each other's peers.
 class SeedDialer : private Part {
  public:
   explicit SeedDialer(const Platform& platform);

@@ -14,6 +14,16 @@ void NodeCore::Impl::OnSeeds(const record::Seeds& seeds, Instant now) {
   Settle();
 }
 
+absl::Status NodeCore::Impl::Bootstrap(const BootstrapOrder& order, Instant now) {
+  Begin(now);
+  if (process_.gone) return absl::FailedPreconditionError("this node has ended");
+  absl::Status status = seeds_.has_seeds()
+                            ? decider_->Bootstrap(order)
+                            : absl::FailedPreconditionError("a bootstrap needs a node with seeds");
+  Settle();
+  return status;
+}
+
 void NodeCore::Impl::UseArbiter(Instant now) {
   Begin(now);
   arbitration_.Enable();

@@ -4,6 +4,7 @@
 #include <utility>
 
 #include "absl/strings/str_cat.h"
+#include "absl/strings/str_join.h"
 #include "clusterkit/describe.h"
 #include "core/connections.h"
 #include "core/peers.h"
@@ -13,6 +14,23 @@
 #include "model/zone.h"
 
 namespace clusterkit::record {
+namespace {
+
+using Stance = Seeking::Stance;
+
+// A new cluster would be empty and healthy, and its clients would take their data for deleted.
+constexpr char kKeepsData[] =
+    "this node has found no cluster, and bootstraps none because it keeps the data of an earlier "
+    "one: start that cluster's other nodes; or stop this node, and put its state file back or move "
+    "its data and state file aside";
+
+std::string TooFewHaveMet(uint64_t count, uint64_t needs) {
+  return absl::StrCat("this node has found no cluster, and only ", count, " of the ", needs,
+                      " distinct nodes that a bootstrap needs have met: start more nodes, "
+                      "correct the seeds, or expect fewer (--expect)");
+}
+
+}  // namespace
 
 Seekers::Seekers(const Platform& platform, std::optional<Heritage> heritage)
     : Part(platform), platform_(platform), heritage_(std::move(heritage)) {}
@@ -92,20 +110,19 @@ bool Seekers::Review() {
   if (least != nullptr && least->proposer < next.proposer)
     LinkTo(least->proposer, least->proposer_bus);
   objection_ = FindObjection();
+  next.stance = TakeStance(next.proposer);
   // A cluster may still answer at a seed, or dial this node.
   const Instant long_ago = now_ - options_.HandshakeTimeout();
   if (!listens_since_) listens_since_ = now_;
   const bool listens = *listens_since_ > long_ago || book.HasNewsSince(long_ago);
-  if (!listens && objection_.empty()) next.needs = needs_;
+  if (!listens && objection_.empty()) next.needs = roll_.needs;
   absl::erase_if(backed_, [&](const auto& backed) { return listens || backed.second < long_ago; });
   if (next.needs > 0) backed_[next.proposer] = now_;
   return std::exchange(own_, std::move(next)) != own_;
 }
 
 std::string Seekers::FindObjection() {
-  const auto seeks = [this](const NodeId& id) { return IsSeeker(id) || IsOlderSeeker(id); };
-  SeedBook::Prospect prospect = platform_.seeds.book().Survey(seeks);
-  needs_ = prospect.needs;
+  const SeedBook& book = platform_.seeds.book();
   for (const auto& [id, peer] : peers_) {
     if (!IsReached(id)) continue;
     if (peer.has_metadata) {
@@ -113,17 +130,75 @@ std::string Seekers::FindObjection() {
       return absl::StrCat("the node at ", clusterkit::Describe(table_.Find(id)->client),
                           " knows of a cluster, and this node waits to reach a member of it");
     }
-    const auto copies = static_cast<uint64_t>(platform_.seeds.book().seeds()->copies);
+    const auto copies = static_cast<uint64_t>(book.seeds()->copies);
     if (IsSeeker(id) && peer.seeking->copies != copies) {
       return absl::StrCat("the node at ", clusterkit::Describe(table_.Find(id)->client),
                           " was told to keep ", peer.seeking->copies, " copies, and this node ",
                           copies, ": start all nodes with the same --copies");
     }
   }
-  return std::move(prospect.objection);
+  if (book.seeds()->keeps_data) return kKeepsData;
+  return book.SignOfCluster(now_ - options_.HandshakeTimeout(),
+                            [this](const NodeId& id) { return IsNew(id); });
+}
+
+Stance Seekers::TakeStance(const NodeId& proposer) {
+  const SeedBook& book = platform_.seeds.book();
+  const bool ordered = now_ < order_lapses_;
+  // A node that follows another proposer may be about to have another cluster.
+  roll_ = book.CallRoll(ordered ? order_ : BootstrapOrder(), [&](const NodeId& id) {
+    return IsOlderSeeker(id) || (IsSeeker(id) && peers_.at(id).seeking->proposer == proposer);
+  });
+  if (!roll_.missing.empty()) return Stance::kDoubts;
+  if (ordered) return order_.without.empty() ? Stance::kOrders : Stance::kOverrules;
+  // The members stop calling when they have given a lost node up, but they still have the data.
+  if (book.IsStranded()) return Stance::kDoubts;
+  return book.seeds()->automatic ? Stance::kAgrees : Stance::kJoins;
+}
+
+absl::Status Seekers::TakeOrder(const BootstrapOrder& order) {
+  const SeedBook& book = platform_.seeds.book();
+  if (book.seeds()->keeps_data) return absl::FailedPreconditionError(kKeepsData);
+  std::string why = FindObjection();
+  if (why.empty())
+    why = WhyIncomplete(book.CallRoll(order, [this](const NodeId& id) { return IsNew(id); }));
+  if (!why.empty()) return absl::UnavailableError(why);
+  order_ = order;
+  order_lapses_ = now_ + 3 * options_.HandshakeTimeout();
+  return absl::OkStatus();
+}
+
+std::string Seekers::BootstrapCommand() const {
+  return absl::StrCat("clusterkit-ctl ", clusterkit::Describe(self().client), " bootstrap");
+}
+
+std::string Seekers::WhyIncomplete(const SeedBook::RollCall& roll) const {
+  if (roll.missing.empty()) {
+    const auto is_new = [this](const auto& peer) { return IsNew(peer.first); };
+    const auto count = static_cast<uint64_t>(std::ranges::count_if(peers_, is_new)) + 1;
+    return count < roll.needs ? TooFewHaveMet(count, roll.needs) : "";
+  }
+  // Operators name nodes by their ports for clients.
+  const std::string addresses =
+      absl::StrJoin(roll.missing, ",", [this](std::string* out, Endpoint address) {
+        address.port = static_cast<uint16_t>(address.port - self().bus.port + self().client.port);
+        *out += clusterkit::Describe(address);
+      });
+  return absl::StrCat("this node has found no cluster, and no new node answers at ", addresses,
+                      ": start the nodes there, check the network and TLS, or correct the seeds; "
+                      "if no member runs there or ever will, run ",
+                      BootstrapCommand(), " --without=", addresses);
 }
 
 // --- The proposer --------------------------------------------------------------------------------
+
+std::vector<NodeId> Seekers::Reached() const {
+  std::vector<NodeId> reached;
+  for (const auto& [id, peer] : peers_) {
+    if (IsSeeker(id)) reached.push_back(id);
+  }
+  return reached;
+}
 
 std::vector<NodeId> Seekers::Followers() const {
   std::vector<NodeId> followers;
@@ -136,18 +211,38 @@ std::vector<NodeId> Seekers::Followers() const {
 }
 
 std::string Seekers::WhyNotWith(const std::vector<NodeId>& followers) const {
-  uint64_t needs = needs_, count = followers.size() + 1;
-  for (const NodeId& id : followers) needs = std::max(needs, peers_.at(id).seeking->needs);
+  // Those decide who have the strongest stance.
+  Stance stance = own_.stance;
+  bool doubts = stance == Stance::kDoubts;
+  for (const NodeId& id : followers) {
+    stance = std::max(stance, peers_.at(id).seeking->stance);
+    doubts = doubts || peers_.at(id).seeking->stance == Stance::kDoubts;
+  }
+  if (stance != Stance::kOverrules && own_.stance == Stance::kDoubts) {
+    if (!roll_.missing.empty()) return WhyIncomplete(roll_);
+    return absl::StrCat(
+        "a cluster has looked for a node of its own at this address: to join it, "
+        "add its nodes to the seeds; if it has ended for good, run ",
+        BootstrapCommand());
+  }
+  if (stance < Stance::kAgrees) {
+    return absl::StrCat(
+        "this node has found no cluster, and waits for one; if this is the first "
+        "start, or no member will ever return, run ",
+        BootstrapCommand());
+  }
+  if (stance != Stance::kOverrules && doubts) {
+    return absl::StrCat(kBootstrapGoesOn,
+                        "this node waits until all seeds of the other new nodes have answered; if "
+                        "this lasts, see the logs of those nodes");
+  }
+  uint64_t needs = own_.stance == stance ? roll_.needs : 1, count = followers.size() + 1;
+  for (const NodeId& id : followers) {
+    const Seeking& seeking = *peers_.at(id).seeking;
+    if (seeking.stance == stance) needs = std::max(needs, seeking.needs);
+  }
   for (const auto& [id, peer] : peers_) count += IsOlderSeeker(id) ? 1 : 0;
-  if (count < needs) {
-    return absl::StrCat("this node has found no cluster, and only ", count, " of the ", needs,
-                        " distinct nodes that a bootstrap needs have met: start more nodes, "
-                        "correct the seeds, or expect fewer (--expect)");
-  }
-  if (count == 1 && !platform_.seeds.book().ListsSelf()) {
-    return "this node is none of its seeds, and waits for one of them: start a seed, or list this "
-           "node's own address if it is to bootstrap a cluster";
-  }
+  if (count < needs) return TooFewHaveMet(count, needs);
   if (own_.needs == 0) {
     return absl::StrCat(kBootstrapGoesOn,
                         "this node listens for an existing cluster before it bootstraps one");
@@ -167,11 +262,7 @@ std::string Seekers::WhyNotWith(const std::vector<NodeId>& followers) const {
 std::string Seekers::WhyNoFounding() const {
   if (!objection_.empty()) return objection_;
   if (own_.proposer == table_.self_id()) return WhyNotWith(Followers());
-  std::vector<NodeId> reached;
-  for (const auto& [id, peer] : peers_) {
-    if (IsSeeker(id)) reached.push_back(id);
-  }
-  if (std::string why = WhyNotWith(reached); !why.empty()) return why;
+  if (std::string why = WhyNotWith(Reached()); !why.empty()) return why;
   return absl::StrCat("this node waits until the node whose bus is at ",
                       clusterkit::Describe(own_.proposer_bus),
                       " bootstraps a cluster: all new nodes must reach that node");

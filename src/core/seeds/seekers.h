@@ -13,12 +13,17 @@
 #include "engine/record/note.h"
 #include "engine/seeds/founding.h"
 #include "engine/seeds/heritage.h"
+#include "engine/seeds/seed_book.h"
 
 namespace clusterkit::record {
 
 // Each seeker names the least id among itself and the seekers that it reaches as its proposer, and
 // links to a lesser one that a peer names. So no seeker needs links to all others. A seeker is
-// ready when it has listened in vain for a cluster, and its seeds have no objection.
+// ready when it has listened in vain for a cluster.
+//
+// Readiness begins nothing, because silence may hide a cluster. The roll call of each founder must
+// be complete: each address of its seeds has answered as a new node. And one founder must have an
+// operator's order, or bootstrap automatically. Only the operator can excuse silent addresses.
 class Seekers : private Part {
  public:
   struct Plan {
@@ -35,6 +40,8 @@ class Seekers : private Part {
   void LinkTo(const NodeId& node, const Endpoint& bus);
   // Brings own() up to date. Returns whether it has changed. REQUIRES: the node has seeds.
   bool Review();
+  // See Node::Bootstrap. REQUIRES: the node has seeds.
+  absl::Status TakeOrder(const BootstrapOrder& order);
 
   const Seeking& own() const { return own_; }
   const std::optional<Heritage>& heritage() const { return heritage_; }
@@ -64,7 +71,13 @@ class Seekers : private Part {
   bool IsSeeker(const NodeId& peer) const;
   // A seeker of release 0.3 cannot found with this one. It counts, and joins afterwards.
   bool IsOlderSeeker(const NodeId& peer) const;
+  bool IsNew(const NodeId& peer) const { return IsSeeker(peer) || IsOlderSeeker(peer); }
   std::string FindObjection();
+  Seeking::Stance TakeStance(const NodeId& proposer);
+  // For an operator. Empty: all have answered, and they are enough.
+  std::string WhyIncomplete(const SeedBook::RollCall& roll) const;
+  std::string BootstrapCommand() const;
+  std::vector<NodeId> Reached() const;  // The seekers.
   std::vector<NodeId> Followers() const;
   // Empty: these followers and this node may found a cluster.
   std::string WhyNotWith(const std::vector<NodeId>& followers) const;
@@ -74,9 +87,11 @@ class Seekers : private Part {
   const std::optional<Heritage> heritage_;
   absl::btree_map<NodeId, Peer> peers_;
   Seeking own_;
-  uint64_t needs_ = 1;     // Whether or not this node is ready.
-  std::string objection_;  // Empty: this node is ready, or only listens.
+  SeedBook::RollCall roll_;  // Whether or not this node is ready.
+  std::string objection_;    // Empty: this node is ready, or only listens.
   std::optional<Instant> listens_since_;
+  BootstrapOrder order_;
+  Instant order_lapses_ = Instant::InfinitePast();
   absl::btree_map<NodeId, Instant> backed_;  // When this node was last ready for each proposer.
 };
 

@@ -16,7 +16,6 @@ struct FreshStart {
   std::string why;  // For the log.
   std::optional<Heritage> heritage = {};
   uint64_t shunned = 0;  // The cluster to which the node is not to return at once. Zero: none.
-  bool founds_alone = false;
 };
 
 // Forgets all peers, and ends all grants. The node of a group also takes a new id. To its former

@@ -60,7 +60,7 @@ auto FieldsOf(Is<Row> auto& x) {
 auto FieldsOf(Is<Departed> auto& x) { return std::tie(x.id, x.retired); }
 auto FieldsOf(Is<SlowNode> auto& x) { return std::tie(x.node, x.times, x.wait); }
 auto FieldsOf(Is<Ballot> auto& x) { return std::tie(x.round, x.cluster); }
-auto FieldsOf(Is<Generation> auto& x) { return std::tie(x.count, x.parent, x.base); }
+auto FieldsOf(Is<Generation> auto& x) { return std::tie(x.count, x.parent, x.base, x.first); }
 auto FieldsOf(Is<Content> auto& x) {
   return std::tie(x.phase, x.round, x.generation, x.epoch, x.max_voters, x.members, x.rows,
                   x.departed, x.orphaned, x.voters_at, x.removed_at, x.most_copies, x.hosted,
@@ -137,7 +137,7 @@ auto FieldsOf(Is<Seal> auto& x) {
                   x.agreed);
 }
 auto FieldsOf(Is<Seeking> auto& x) {
-  return std::tie(x.proposer, x.proposer_bus, x.needs, x.copies, x.heritage);
+  return std::tie(x.proposer, x.proposer_bus, x.needs, x.copies, x.heritage, x.stance);
 }
 auto FieldsOf(Is<Mandate> auto& x) { return std::tie(x.remaining, x.ceiling, x.config); }
 auto FieldsOf(Is<Note> auto& x) {
@@ -163,6 +163,7 @@ constexpr auto LastOf(MetadataCommand::Kind /*any*/) {
   return MetadataCommand::Kind::kSalvageSlots;
 }
 constexpr auto LastOf(OwnerReport::State /*any*/) { return OwnerReport::State::kResigned; }
+constexpr auto LastOf(Seeking::Stance /*any*/) { return Seeking::Stance::kOverrules; }
 constexpr auto LastOf(Probe::Kind /*any*/) { return Probe::Kind::kBusy; }
 
 template <typename T>

@@ -85,11 +85,20 @@ struct Seal {
 
 // What a node says that has seeds, and no cluster. See engine/seeds/founding.h.
 struct Seeking {
+  enum class Stance : uint8_t {
+    kJoins,      // The sender takes part in a founding that others want.
+    kDoubts,     // Not all of its seeds have answered as new nodes.
+    kAgrees,     // All have, and the sender bootstraps automatically.
+    kOrders,     // All have, and an operator has ordered the bootstrap at the sender.
+    kOverrules,  // That operator has also named addresses that need not answer.
+  };
+
   NodeId proposer;  // The node that is to found a cluster with the sender.
   Endpoint proposer_bus;
   uint64_t needs = 0;  // So many founders, at least. Zero: the sender is not ready for a founding.
   uint64_t copies = 0;
   std::optional<Heritage> heritage = {};  // To the proposer.
+  Stance stance = Stance::kJoins;
   friend bool operator==(const Seeking&, const Seeking&) = default;
 };
 

@@ -116,7 +116,7 @@ VersionPtr NextGeneration(const Version& base, const Seat& maker, uint64_t clust
   Proposal proposal(base);
   Content& content = proposal.Edit();
   content.phase = Content::Phase::kProvisional;
-  content.generation = {content.generation.count + 1, base.cluster, base.stamp};
+  content.generation = {content.generation.count + 1, base.cluster, base.stamp, LastingId(base)};
   content.epoch.value += kEpochGap;
   // A primary that survives keeps its epoch, while the lost side may have had a successor for it.
   // The member of a group gets a new epoch with each lease.

@@ -106,7 +106,8 @@ void Arbitration::ActOnSight(const Standing& standing, Instant now, Rng& rng) {
     return Complain(absl::StrCat("the arbiter holds ",
                                  value ? "the value of a group with another cluster name"
                                        : "a value that no group has written",
-                                 ", which is left as it is: give this group a value of its own"),
+                                 ", which is left as it is: give this group a value of its own",
+                                 value ? ", or its former name if it was renamed" : ""),
                     now);
   }
   const uint64_t named = value ? value->cluster : 0;

@@ -5,8 +5,11 @@
 #include <utility>
 
 #include "absl/strings/ascii.h"
+#include "absl/strings/match.h"
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_join.h"
+#include "base/loopback.h"
+#include "base/printable.h"
 #include "clusterkit/describe.h"
 
 namespace clusterkit::record {
@@ -128,11 +131,12 @@ void SeedBook::Judge(const Endpoint& bus, const SeedGreeting& own, Answer& answe
   for (const Seeds::Seed& seed : seeds_->seeds) {
     if (!Lists(seed, bus)) continue;
     // Nodes that are listed find each other soon. Until then only a node without a cluster may take
-    // the majority's word, and only for a cluster.
+    // the majority's word, and only for a cluster. A member takes a new node in only if their seeds
+    // are the same: another installation at a lost address, which lists itself, must get no data.
+    const bool is_kin = theirs.cluster != 0 ? same_seeds : names_ == theirs.names && !theirs.alone;
     const bool may_count =
-        own.cluster == 0 ? !seed.lists_self || theirs.cluster != 0 : !seed.lists_self && same_seeds;
-    const bool evident = theirs.leads_back ||
-                         (may_count && MajorityOf(seed, /*self_counts=*/false, of_their_cluster));
+        own.cluster == 0 ? !seed.lists_self || theirs.cluster != 0 : !seed.lists_self && is_kin;
+    const bool evident = theirs.leads_back || (may_count && HoldsForMost(seed, of_their_cluster));
     const bool stable = FamilyOf(seed.name.host) != IpFamily::kUnknown ||
                         (NamesOneMachine(seed) && !theirs.shares_name) ||
                         now - answer.since >= kLongestCache;
@@ -143,15 +147,11 @@ void SeedBook::Judge(const Endpoint& bus, const SeedGreeting& own, Answer& answe
     answer.trusted = answer.trusted || (evident && (stable || (same_seeds && distinct)));
     answer.doubted = answer.doubted || evident || same_seeds;
   }
-  // Without this invitation, a first node that has lost its disk would found a second cluster.
-  answer.trusted =
-      answer.trusted || (theirs.cluster == 0 && theirs.alone && std::ranges::contains(lost_, bus));
   answer.doubted = answer.doubted && !answer.trusted;
 }
 
 void SeedBook::OnKnown(const Endpoint& bus, const NodeId& node, Instant now) {
   Address& address = addresses_.at(bus);
-  address.has_answered = true;
   address.own = false;
   const bool same = address.answer && address.answer->node == node;
   address.answer = Answer{node, std::nullopt, same ? address.answer->since : now};
@@ -161,36 +161,43 @@ void SeedBook::OnSilent(const Endpoint& bus) { addresses_.at(bus).answer.reset()
 
 void SeedBook::ForgetAnswers() {
   for (auto& [bus, address] : addresses_) address.answer.reset();
+  invitation_.reset();
 }
 
 // --- Questions -----------------------------------------------------------------------------------
 
-std::optional<size_t> SeedBook::MajorityOf(const Seeds::Seed& seed, bool self_counts,
-                                           absl::FunctionRef<bool(const Answer&)> counts) const {
-  std::optional<size_t> least;
-  for (const IpFamily family : {IpFamily::kV4, IpFamily::kV6}) {
-    size_t all = 0, counted = 0;
-    std::set<NodeId> nodes;
-    for (const Endpoint& bus : AddressesOf(seed)) {
-      if (FamilyOf(bus.host) != family && (family != IpFamily::kV4 || !MayBeOf(bus.host, family)))
-        continue;
-      // A node counts once, however many addresses it has.
-      const std::optional<Answer>& answer = addresses_.at(bus).answer;
-      if (addresses_.at(bus).own || (answer && !nodes.insert(answer->node).second)) continue;
-      ++all;
-      if (answer && counts(*answer)) ++counted;
-    }
-    const auto is_own = [this](const Endpoint& bus) { return addresses_.at(bus).own; };
-    const bool has_self = FamilyOf(own_.host) == IpFamily::kUnknown
-                              ? all > 0 || std::ranges::all_of(AddressesOf(seed), is_own)
-                              : FamilyOf(own_.host) == family;
-    if (seed.lists_self && has_self) {
-      ++all;
-      if (self_counts) ++counted;
-    }
-    if (2 * counted > all) least = std::min(least.value_or(all), all / 2 + 1);
+std::vector<Endpoint> SeedBook::AddressesInUse(const Seeds::Seed& seed) const {
+  std::vector<Endpoint> all = AddressesOf(seed);
+  const auto is_own = [this](const Endpoint& bus) { return addresses_.at(bus).own; };
+  const bool has_self = std::erase_if(all, is_own) > 0 || seed.lists_self;
+  const auto answers_in = [&](IpFamily family) {
+    return std::ranges::any_of(all, [&](const Endpoint& bus) {
+      return FamilyOf(bus.host) == family && addresses_.at(bus).answer;
+    });
+  };
+  const IpFamily own = FamilyOf(own_.host);
+  const bool by_v6 = own == IpFamily::kUnknown
+                         ? answers_in(IpFamily::kV6) && !answers_in(IpFamily::kV4)
+                         : own == IpFamily::kV6;
+  std::vector<Endpoint> used = all;
+  std::erase_if(used, [&](const Endpoint& bus) {
+    return !MayBeOf(bus.host, by_v6 ? IpFamily::kV6 : IpFamily::kV4);
+  });
+  return used.empty() && (!has_self || own == IpFamily::kUnknown) ? all : used;
+}
+
+bool SeedBook::HoldsForMost(const Seeds::Seed& seed,
+                            absl::FunctionRef<bool(const Answer&)> counts) const {
+  size_t all = seed.lists_self ? 1 : 0, counted = 0;
+  std::set<NodeId> nodes;
+  for (const Endpoint& bus : AddressesInUse(seed)) {
+    // A node counts once, however many addresses it has.
+    const std::optional<Answer>& answer = addresses_.at(bus).answer;
+    if (answer && !nodes.insert(answer->node).second) continue;
+    ++all;
+    if (answer && counts(*answer)) ++counted;
   }
-  return least;
+  return 2 * counted > all;
 }
 
 bool SeedBook::LeadsTo(const NodeId& node) const {
@@ -202,16 +209,6 @@ bool SeedBook::LeadsTo(const NodeId& node) const {
   });
 }
 
-bool SeedBook::ListsSelf() const {
-  return std::ranges::any_of(seeds_->seeds, &Seeds::Seed::lists_self);
-}
-
-bool SeedBook::IsSoleAddress(const Endpoint& bus) const {
-  return std::ranges::any_of(seeds_->seeds, [&](const Seeds::Seed& seed) {
-    return Lists(seed, bus) && NamesOneMachine(seed);
-  });
-}
-
 bool SeedBook::HasNewsSince(Instant since) const {
   const auto is_new = [&](const auto& entry) {
     return !entry.second.answer && entry.second.listed_at > since;
@@ -220,38 +217,55 @@ bool SeedBook::HasNewsSince(Instant since) const {
          std::ranges::any_of(seeds_->seeds, [](const auto& seed) { return !seed.addresses; });
 }
 
-SeedBook::Prospect SeedBook::Survey(absl::FunctionRef<bool(const NodeId&)> is_seeker) const {
-  Prospect prospect{static_cast<size_t>(seeds_->expect), ""};
-  // A new cluster would be empty and healthy, and its clients would take their data for deleted.
-  if (seeds_->keeps_data) {
-    prospect.objection =
-        "this node has found no cluster, and bootstraps none because it keeps the data of an "
-        "earlier one: start that cluster's other nodes; or stop this node, and put its state file "
-        "back or move its data and state file aside";
-    return prospect;
-  }
+std::string SeedBook::SignOfCluster(Instant since,
+                                    absl::FunctionRef<bool(const NodeId&)> is_seeker) const {
   for (const auto& [bus, address] : addresses_) {
     const std::optional<Answer>& answer = address.answer;
     if (!answer || !answer->doubted || answer->greeting->cluster == 0 || is_seeker(answer->node))
       continue;
-    prospect.objection = absl::StrCat(
+    return absl::StrCat(
         "a cluster answers at ", Describe(bus),
         ", and this node waits to see whether it is of the same application: give all nodes the "
         "same seeds, and let a name list all of them");
-    return prospect;
   }
-  const auto seeks = [&](const Answer& answer) { return is_seeker(answer.node); };
+  if (!invitation_ || invitation_->at < since) return "";
+  return absl::StrCat("a cluster at ", PrintableAscii(invitation_->host),
+                      " looks for a node of its own at this address: to join it, add its nodes to "
+                      "the seeds; to stay apart, use another address or --cluster-name");
+}
+
+bool SeedBook::IsStranded() const {
+  const auto is_fixed = [](const Seeds::Seed& seed) { return !IsDnsName(seed.name.host); };
+  return invitation_ && Greeting().alone && std::ranges::all_of(seeds_->seeds, is_fixed);
+}
+
+SeedBook::RollCall SeedBook::CallRoll(const BootstrapOrder& order,
+                                      absl::FunctionRef<bool(const NodeId&)> is_seeker) const {
+  std::set<Endpoint> excluded, missing;
+  std::set<NodeId> present;
+  const auto excludes = [&](const Endpoint& bus) {
+    const bool named = std::ranges::any_of(order.without, [&](const Endpoint& other) {
+      return other.port == bus.port && absl::EqualsIgnoreCase(other.host, bus.host);
+    });
+    if (named) excluded.insert(bus);
+    return named;
+  };
   for (const Seeds::Seed& seed : seeds_->seeds) {
-    if (!seed.lists_self) continue;
-    const std::optional<size_t> majority = MajorityOf(seed, /*self_counts=*/true, seeks);
-    prospect.needs = std::max(prospect.needs, majority.value_or(0));
-    if (majority) continue;
-    prospect.objection = absl::StrCat(
-        "this node has found no cluster, and bootstraps none before it reaches more than half ",
-        "of the ", AddressesOf(seed).size() + 1, " addresses of ", seed.name.host,
-        ": check the network, or take the addresses of lost nodes out of that name");
+    if (!seed.lists_self && excludes(seed.name)) continue;
+    if (!seed.lists_self && AddressesOf(seed).empty()) missing.insert(seed.name);
+    for (const Endpoint& bus : AddressesInUse(seed)) {
+      const std::optional<Answer>& answer = addresses_.at(bus).answer;
+      if (answer && is_seeker(answer->node)) {
+        present.insert(answer->node);
+      } else if (!excludes(bus)) {
+        missing.insert(bus);
+      }
+    }
   }
-  return prospect;
+  const int expect =
+      order.expect > 0 ? order.expect : seeds_->expect - static_cast<int>(excluded.size());
+  return {std::max(present.size() + 1, static_cast<size_t>(std::max(expect, 1))),
+          {missing.begin(), missing.end()}};
 }
 
 std::string SeedBook::Trouble() const {

@@ -37,13 +37,13 @@ class SeedBook {
   struct Address {
     Instant listed_at;
     std::optional<Answer> answer = {};  // To the last dial.
-    bool has_answered = false;          // Ever.
     bool own = false;  // This node has reached itself here, and no other node since.
   };
-  // Whether a founding may begin, as far as the seeds can tell.
-  struct Prospect {
-    size_t needs = 1;       // So many founders, at least.
-    std::string objection;  // For an operator. Empty: there is none.
+  // Who has answered as a new node. A bootstrap needs all: silence may hide a cluster.
+  struct RollCall {
+    size_t needs = 1;  // So many founders, at least.
+    // The addresses that have not answered so, and the seeds that lead nowhere. Ascending.
+    std::vector<Endpoint> missing;
   };
 
   const std::optional<Seeds>& seeds() const { return seeds_; }
@@ -62,23 +62,34 @@ class SeedBook {
   void OnSilent(const Endpoint& bus);
   // This node has dialled itself at an address with this host.
   void OnOwnHost(const std::string& host);
+  // A member of some cluster has dialled this node, which has none.
+  void OnInvited(std::string host, Instant now) { invitation_ = {std::move(host), now}; }
   void ForgetAnswers();
 
   bool LeadsTo(const NodeId& node) const;
-  bool ListsSelf() const;
-  bool IsSoleAddress(const Endpoint& bus) const;  // Of some seed.
   // Whether a seed is not looked up yet, or has a silent address that was listed after `since`.
   bool HasNewsSince(Instant since) const;
-  Prospect Survey(absl::FunctionRef<bool(const NodeId&)> is_seeker) const;
+  // For an operator: what shows that a cluster exists. Empty: nothing does. Invitations count from
+  // the time `since` on.
+  std::string SignOfCluster(Instant since, absl::FunctionRef<bool(const NodeId&)> is_seeker) const;
+  RollCall CallRoll(const BootstrapOrder& order,
+                    absl::FunctionRef<bool(const NodeId&)> is_seeker) const;
+  // Whether an invitation has come to a node whose seeds can never lead to another node.
+  bool IsStranded() const;
   // For an operator: the seeds that do not answer. Empty, or to be appended to a sentence.
   std::string Trouble() const;
 
  private:
+  struct Invitation {
+    std::string host;
+    Instant at;
+  };
+
   void List(Instant now);
-  // The size of the least majority of the seed's addresses of one IP family, if `counts` holds for
-  // one. A name often has addresses of a second family, at which nobody listens.
-  std::optional<size_t> MajorityOf(const Seeds::Seed& seed, bool self_counts,
-                                   absl::FunctionRef<bool(const Answer&)> counts) const;
+  // A name often has addresses of a second IP family, at which nobody listens.
+  std::vector<Endpoint> AddressesInUse(const Seeds::Seed& seed) const;
+  // Whether `counts` holds for most addresses of the seed. This node is against, if it is listed.
+  bool HoldsForMost(const Seeds::Seed& seed, absl::FunctionRef<bool(const Answer&)> counts) const;
   void Judge(const Endpoint& bus, const SeedGreeting& own, Answer& answer, Instant now) const;
 
   std::optional<Seeds> seeds_;
@@ -86,6 +97,7 @@ class SeedBook {
   std::vector<uint32_t> names_;  // See SeedGreeting.
   std::vector<Endpoint> lost_;
   std::map<Endpoint, Address> addresses_;
+  std::optional<Invitation> invitation_;  // The last one.
 };
 
 }  // namespace clusterkit::record

@@ -9,6 +9,7 @@
 #include <vector>
 
 #include "absl/status/status.h"
+#include "clusterkit/bootstrap.h"
 #include "clusterkit/time.h"
 #include "clusterkit/types.h"
 
@@ -31,6 +32,7 @@ struct Seeds {
   std::vector<Seed> seeds;
   int expect = 1, copies = 1;
   bool keeps_data = false;  // Of an earlier cluster. The node may join one, but bootstraps none.
+  bool automatic = false;   // See BootstrapMode.
 };
 
 // Arbiter::CompareAndSet, or without `desired` Arbiter::Read.
@@ -52,6 +54,8 @@ class SeedPort {
   virtual bool TakeLookupWish() = 0;
   // For an operator. Empty: the node has a cluster, or is about to get one.
   virtual std::string WhyNoCluster() = 0;
+  // See Node::Bootstrap. `order` is in range.
+  virtual absl::Status Bootstrap(const BootstrapOrder& order, Instant now) = 0;
 
   // Call it before the node gains slots.
   virtual void UseArbiter(Instant now) = 0;

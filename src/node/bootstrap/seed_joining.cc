@@ -10,6 +10,7 @@
 
 #include "absl/strings/ascii.h"
 #include "absl/strings/str_cat.h"
+#include "base/loopback.h"
 #include "base/overloaded.h"
 #include "base/status_macros.h"
 #include "clusterkit/describe.h"
@@ -57,8 +58,25 @@ absl::StatusOr<SeedOptions> CheckedSeeds(SeedOptions seeds) {
                   SeedOptions::kMaxExpect, " nodes");
   }
   if (seeds.copies < 1) return refuse("copies is ", seeds.copies, ": a shard needs 1 or more");
-  if (seeds.expect == 0) seeds.expect = static_cast<int>(buses.size());
+  // A name does not list the nodes that have yet to start.
+  const bool has_name = std::ranges::any_of(buses, IsDnsName, &Endpoint::host);
+  if (seeds.expect == 0) seeds.expect = std::max(static_cast<int>(buses.size()), has_name ? 3 : 1);
   return seeds;
+}
+
+bool SeedOptions::IsAutomatic(const std::string& own_host) const {
+  if (bootstrap) return *bootstrap == BootstrapMode::kAutomatic;
+  return !durable && NamesLoopback(own_host) &&
+         std::ranges::all_of(buses, NamesLoopback, &Endpoint::host);
+}
+
+absl::Status CheckOrder(const BootstrapOrder& order) {
+  if (order.expect >= 0 && order.expect <= SeedOptions::kMaxExpect &&
+      order.without.size() <= SeedOptions::kMaxAddresses)
+    return absl::OkStatus();
+  return absl::InvalidArgumentError(absl::StrCat("a bootstrap can wait for 1 to ",
+                                                 SeedOptions::kMaxExpect, " nodes, and go without ",
+                                                 SeedOptions::kMaxAddresses, " addresses at most"));
 }
 
 SeedJoining::SeedJoining(const SeedPorts& ports, const SeedOptions& seeds)
@@ -172,7 +190,7 @@ void SeedJoining::ExplainSearch() {
   if (!why.empty()) Explain(refusal_.empty() ? why : absl::StrCat(why, "; ", refusal_));
 }
 
-// A member that has this node among its seeds invites it again within moments.
+// An operator may still call Node::Meet at a member, which takes this node back.
 void SeedJoining::WatchRemoval(const ClusterView& view) {
   const record::Content* content = ContentOf(view);
   const record::Departed* departed =

@@ -14,7 +14,11 @@ constexpr absl::Duration kBetweenLookups = absl::Seconds(1);
 SeedResolver::SeedResolver(const SeedPorts& ports, const SeedOptions& seeds)
     : ports_(ports),
       look_up_(seeds.look_up),
-      seeds_{{}, seeds.expect, seeds.copies, seeds.keeps_data},
+      seeds_{{},
+             seeds.expect,
+             seeds.copies,
+             seeds.keeps_data,
+             seeds.IsAutomatic(ports.node.view()->self().bus.host)},
       lookups_(seeds.buses.size()) {
   for (const Endpoint& bus : seeds.buses) seeds_.seeds.push_back({bus});
 }

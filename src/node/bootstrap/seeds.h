@@ -5,6 +5,8 @@
 
 #include <cstddef>
 #include <functional>
+#include <optional>
+#include <string>
 #include <vector>
 
 #include "absl/status/status.h"
@@ -27,10 +29,17 @@ struct SeedOptions {
   std::function<void(const Endpoint& seed, std::function<void(std::vector<Endpoint>)> found)>
       look_up = {};
   bool keeps_data = false;  // See record::Seeds.
+  std::optional<BootstrapMode> bootstrap = std::nullopt;
+  bool durable = false;  // See StateMachines::Durable.
+
+  // On one machine no network can hide a cluster, but a wrong directory can hide its data.
+  bool IsAutomatic(const std::string& own_host) const;
 };
 
 // Returns the seeds without duplicates, and with `expect` set. The errors of Service::Join.
 absl::StatusOr<SeedOptions> CheckedSeeds(SeedOptions seeds);
+// InvalidArgument: the order is out of range.
+absl::Status CheckOrder(const BootstrapOrder& order);
 
 // All of it is used on the thread of the node's loop.
 struct SeedPorts {

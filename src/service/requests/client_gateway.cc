@@ -20,6 +20,7 @@ constexpr size_t kAnswerBatchBytes = size_t{64} << 10;
 static_assert(kAnswerBatchBytes / client::kEnvelopeBytes <= client::kMaxBatch);
 
 constexpr size_t kShortAnswerBytes = 256;
+constexpr uint64_t kIdOfGroups = 2;  // The id of a service is odd.
 constexpr char kCancelled[] = "the client has cancelled the request";
 constexpr char kBytesUnread[] =
     " bytes of answers are unread (a quarter of Options::max_link_queue_bytes)";
@@ -98,9 +99,13 @@ void ClientGateway::OnRequests(LinkId link, client::Requests requests) {
     EndWait(peer, number);
   }
   const Instant now = ports_.now();
+  const bool foreign = requests.lasting_id != 0 && requests.lasting_id != LastingId(*node_.view());
   for (client::Request& request : requests.requests) {
-    if (request.since && (!request.write || requests.client == 0 || request.number == 0 ||
-                          request.number < requests.answered_below)) {
+    if (foreign) {
+      Add(link, peer,
+          {request.number, AnswerKind::kRefused, "this node is not of the client's cluster"});
+    } else if (request.since && (!request.write || requests.client == 0 || request.number == 0 ||
+                                 request.number < requests.answered_below)) {
       Add(link, peer,
           {request.number, AnswerKind::kInvalid,
            "`once` needs a write, a client and a number that are not zero, and a number that is "
@@ -385,6 +390,11 @@ void ClientGateway::Flush() {
   table_.reset();
 }
 
+uint64_t ClientGateway::LastingId(const ClusterView& view) const {
+  if (view.record() == nullptr) return 0;
+  return service_ != nullptr ? view.record()->lasting_id : kIdOfGroups;
+}
+
 void ClientGateway::SendFrame(LinkId link, Peer& peer) {
   const std::shared_ptr<const ClusterView> view = node_.view();
   client::Answers frame{.answers = std::exchange(peer.answers, {}),
@@ -405,8 +415,10 @@ void ClientGateway::SendFrame(LinkId link, Peer& peer) {
   }
   const bool routes = frame.table || std::ranges::contains(frame.answers, AnswerKind::kElsewhere,
                                                            &client::Answer::kind);
-  if (const RecordStatus* record = view->record(); record != nullptr && routes)
-    frame.version = {record->cluster_id, record->generation, record->version};
+  const uint64_t id = LastingId(*view);
+  const bool is_news = std::exchange(peer.told_id, id) != id;
+  if (const RecordStatus* record = view->record(); record != nullptr && (routes || is_news))
+    frame.version = {record->cluster_id, record->generation, record->version, id};
   ports_.send(link, std::move(frame));
 }
 

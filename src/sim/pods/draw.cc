@@ -260,8 +260,11 @@ void PodDrawing::DelayRoutes() {
   Step("late-routes").Time("for", {4000, 12000, 18000});
   Wait(1, 500);
   if (rng_.Chance(200)) return RollOut();
-  // The new pods are about as many as the old ones, so they are a majority or just not.
   ScaleTo(2 * replicas() + OneOf({-1, 0, 1, 1, 2}));
+  // Only an operator's mistake makes a second group of them, which then has to merge.
+  if (arbiter_ || rng_.Chance(500)) return;
+  Wait(3000, 7000);
+  Step("bootstrap newest");
 }
 
 void PodDrawing::Pause() {
@@ -397,6 +400,7 @@ FaultScript PodDrawing::Script() {
   }
   if (rng_.Chance(300))
     Set("expect", absl::StrCat(OneOf({replicas / 2 + 1, std::min(replicas, 3)})));
+  if (!arbiter_) Set("bootstrap", seed_ / 2 % 4 == 3 ? "automatic" : "manual");
   if (rng_.Chance(300)) Set("reuse", "on");
   if (rng_.Chance(300)) Set("name-lag", "1s");
   if (rng_.Chance(100)) Set("proxied", "100");

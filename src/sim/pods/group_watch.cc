@@ -70,11 +70,23 @@ void GroupWatch::JudgeFounding(FoundedGroup& group) const {
   // A fault may have come between the founders' decision and its end.
   const bool troubled = std::ranges::any_of(
       founders, [&](const Pod* pod) { return !pod->Runs() || pod->troubled_until > lately; });
-  group.not_before = now - (troubled ? PodWorld::kAnswersKept : absl::Milliseconds(500));
-  group.too_few = WhyTooFew(founders, troubled ? group.not_before : lately);
+  group.not_before = now - (troubled ? absl::Seconds(30) : absl::Milliseconds(500));
+  const bool overruled = std::ranges::any_of(founders, &Pod::overruled);
+  group.too_few = !overruled && std::ssize(founders) < world_.setup().expect;
   for (const Pod* member : world_.Living(group.app)) {
     const auto seen = seen_.find(member);
     if (seen == seen_.end() || seen->second.member_of == nullptr) continue;
+    // A member in the names of all founders stops them, whether it answers or not.
+    const auto lists_member = [&](const Pod* founder) {
+      return founder != member &&
+             PodWorld::ListedSince(*founder, *member) <=
+                 std::max(group.not_before - 2 * world_.node_timeout(), founder->started_at);
+    };
+    if (!overruled && seen->second.member_since < group.not_before - 2 * world_.node_timeout() &&
+        std::ranges::all_of(founders, lists_member)) {
+      group.overlooked[seen->second.member_of->number] =
+          absl::StrCat("all founders had the member ", member->name, " in their name");
+    }
     for (const Pod* founder : founders) {
       const Instant findable =
           std::max({PodWorld::InTouchSince(*founder, *member), seen->second.member_since,
@@ -87,42 +99,12 @@ void GroupWatch::JudgeFounding(FoundedGroup& group) const {
   }
 }
 
-std::string GroupWatch::WhyTooFew(const std::vector<const Pod*>& founders, Instant since) const {
-  if (std::ssize(founders) < world_.setup().expect)
-    return "there were fewer founders than expected";
-  const auto is_of_founder = [&](const std::string& address) {
-    return std::ranges::contains(founders, address, &Pod::address);
-  };
-  const auto allows = [&](const Listing& answer) {
-    const auto listed = std::ssize(answer.addresses);
-    return answer.at >= since &&
-           (listed < 2 || 2 * std::ranges::count_if(answer.addresses, is_of_founder) > listed);
-  };
-  // A new node looks its name up every second, and a ballot takes up to half a second.
-  constexpr absl::Duration kOldestAnswerInUse = absl::Milliseconds(1500);
-  const auto saw_majority = [&](const Pod* pod) {
-    return std::ranges::any_of(pod->answers, allows);
-  };
-  for (const Pod* founder : founders) {
-    // An answer that lacks the founder is stale, so that founder may rely on the others' answers.
-    const auto is_stale = [&](const Listing& answer) {
-      return answer.at >= world_.now() - kOldestAnswerInUse &&
-             !std::ranges::contains(answer.addresses, founder->address);
-    };
-    const bool relies = std::ranges::any_of(founder->answers, is_stale) &&
-                        std::ranges::any_of(founders, saw_majority);
-    if (!relies && !saw_majority(founder))
-      return absl::StrCat("the founders were no majority of the name at ", founder->name);
-  }
-  return "";
-}
-
 std::string GroupWatch::WhyAvoidable(const FoundedGroup& one, const FoundedGroup& other) {
   const FoundedGroup& younger = one.number > other.number ? one : other;
   const FoundedGroup& elder = one.number > other.number ? other : one;
   if (const auto found = younger.overlooked.find(elder.number); found != younger.overlooked.end())
     return found->second;
-  return younger.too_few.empty() ? elder.too_few : younger.too_few;
+  return younger.too_few || elder.too_few ? "there were fewer founders than expected" : "";
 }
 
 std::vector<const Pod*> GroupWatch::HeardBy(const Pod& pod) const {

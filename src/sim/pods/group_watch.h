@@ -18,11 +18,10 @@ struct FoundedGroup {
   size_t number = 0;  // Counts the foundings.
   int app = 0;
   std::vector<const Pod*> founders;
-  Instant seen_at;     // When a pod first had its metadata.
-  Instant not_before;  // Its founders read their clocks after this time.
-  // Why its founders were too few. Empty: they were enough, as their name showed it.
-  std::string too_few;
-  // By the numbers of other groups: which member of that group a founder could have found.
+  Instant seen_at;       // When a pod first had its metadata.
+  Instant not_before;    // Its founders read their clocks after this time.
+  bool too_few = false;  // Its founders were fewer than they had to expect.
+  // By the numbers of other groups: which member of that group the founders had to wait for.
   std::map<size_t, std::string> overlooked;
 };
 
@@ -47,7 +46,6 @@ class GroupWatch {
 
   const FoundedGroup& GroupOf(const Pod& pod, const record::Version& version);
   void JudgeFounding(FoundedGroup& group) const;
-  std::string WhyTooFew(const std::vector<const Pod*>& founders, Instant since) const;
   const Pod* PodOf(const NodeId& id);
 
   PodWorld& world_;

@@ -1,5 +1,6 @@
 #include "sim/pods/process.h"
 
+#include <algorithm>
 #include <string>
 #include <utility>
 #include <vector>
@@ -15,7 +16,8 @@ ServerOptions OptionsOfPod(const PodSetup& setup, const Pod& pod) {
   options.host = pod.address;
   options.port = PodWorld::kPort;
   options.seeds = {{setup.alike ? "workers" : application, PodWorld::kPort}};
-  options.expect = setup.expect;
+  options.expect = std::max(setup.expect, 1);
+  if (!setup.manual) options.bootstrap = BootstrapMode::kAutomatic;
   options.node.details.metadata = setup.metadata;
   if (setup.zones > 0)
     options.zone = absl::StrCat("zone-", pod.number % static_cast<size_t>(setup.zones));

@@ -1,4 +1,4 @@
-// One run of pods: the steps of a script, and then, without any operator, rest.
+// One run of pods: the steps of a script, and then rest. The operator only ever bootstraps.
 
 #include <algorithm>
 #include <array>
@@ -9,6 +9,7 @@
 #include <vector>
 
 #include "absl/strings/str_cat.h"
+#include "server_core/settings.h"
 #include "sim/pods/setup.h"
 #include "sim/pods/stage.h"
 
@@ -34,6 +35,7 @@ class PodRun {
   bool Act(Application& app, const Command& step);
   void Strike(Application& app, const Command& step, Pod& pod);
   void Restore(Application& app, const Command& step);
+  void BootstrapRashly(Pod& pod);
 
   bool IsOver(Application& app);
 
@@ -142,6 +144,19 @@ void PodRun::Restore(Application& app, const Command& step) {
   app.configs.OnRestore();
 }
 
+// The operator takes each pod that does not answer for lost.
+void PodRun::BootstrapRashly(Pod& pod) {
+  BootstrapOrder order{.expect = 1};
+  for (const Pod& other : world_.pods()) {
+    if (other.app == pod.app && other.listed && !world_.Reach(pod, other) &&
+        order.without.size() < Service::Seeds::kMaxAddresses)
+      order.without.push_back(BusOf({other.address, PodWorld::kPort}));
+  }
+  const absl::Status taken = pod.machine->node()->Bootstrap(order);
+  world_.Trace(pod.name, "is told to bootstrap: " + taken.ToString());
+  pod.overruled = pod.overruled || taken.ok();
+}
+
 void PodRun::Strike(Application& app, const Command& step, Pod& pod) {
   Orchestrator& orchestrator = app.orchestrator;
   const absl::Duration time = TimeOf(step, "for");
@@ -162,6 +177,8 @@ void PodRun::Strike(Application& app, const Command& step, Pod& pod) {
     pod.Member().TakeSlots();
   } else if (!pod.IsAwake()) {
     result_.left_out.push_back(absl::StrCat(step.name(), ": ", pod.name, " is not awake"));
+  } else if (step.name() == "bootstrap") {
+    BootstrapRashly(pod);
   } else if (step.name() == "config") {
     app.configs.Change(pod, step.HasWord("if"));
   } else if (step.name() == "yield") {

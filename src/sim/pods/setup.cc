@@ -17,7 +17,7 @@ constexpr char kPodKeys[] =
     "seed=NUMBER replicas=COUNT expect=COUNT arbiter=SWITCH named=SWITCH alike=SWITCH reuse=SWITCH"
     " proxied=COUNT name-lag=TIME start=TIME gained=TIME release=TIME wall=OFFSET latency=TIME"
     " jitter=TIME drift=COUNT partitions=COUNT guards=TIME metadata=SWITCH zones=COUNT"
-    " faults=TEXT";
+    " faults=TEXT bootstrap=automatic|manual";
 constexpr char kWho[] = "all|all-but-one|any|controller|newest|oldest|voter count=COUNT";
 // A run lasts until its faults are over.
 constexpr absl::Duration kLongestPodTime = absl::Hours(1);
@@ -26,6 +26,7 @@ constexpr absl::Duration kLongestPodTime = absl::Hours(1);
 const std::map<std::string, std::string>& PodForms() {
   static const auto* const forms = new std::map<std::string, std::string>{
       {"arbiter", "applies-late|fails|hangs|loses-answers|slow|unreachable WHO for=TIME"},
+      {"bootstrap", "WHO"},
       {"config", "WHO [if]"},
       {"crash", "WHO [power] for=TIME"},
       {"cut", "WHO for=TIME"},
@@ -97,6 +98,8 @@ absl::StatusOr<PodSetup> ReadPodSetup(const std::string& line, PodSetup setup) {
   number("drift", setup.drift_ppm, 0, 10000);
   number("partitions", setup.partitions, 0, Ownership::kMaxPartitions);
   if (command.Switch("metadata", false).value_or(false)) setup.metadata["rpc-port"] = "9000";
+  if (command.named().contains("bootstrap"))
+    setup.manual = command.Named("bootstrap", "") == "manual";
   flag("arbiter", setup.arbiter);
   flag("named", setup.named);
   flag("alike", setup.alike);

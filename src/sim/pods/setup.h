@@ -25,7 +25,8 @@ struct PodSetup {
 
   uint64_t seed = 0;
   int replicas = 3;
-  int expect = 0;  // As ServerOptions::expect.
+  int expect = 0;       // The pods that a bootstrap needs. Zero counts as one.
+  bool manual = false;  // The pods wait for the operator's bootstrap.
   bool arbiter = false;
   bool named = false;  // Each application has a cluster name.
   bool alike = false;  // Both applications spell their seed alike, as in two namespaces.

@@ -100,13 +100,28 @@ void PodStage::Advance(absl::Duration time) {
   const Instant until = world_.now() + absl::Ceil(time, absl::Nanoseconds(1));
   while (world_.now() < until && !broken()) {
     if (world_.now() == turn_ends_) {
-      for (Application& app : apps_) app.orchestrator.Reconcile();
+      for (Application& app : apps_) {
+        app.orchestrator.Reconcile();
+        OrderBootstrap(app);
+      }
       turn_ends_ = turn_ends_ + kTurn;
     }
     world_.Advance(std::min(until, turn_ends_) - world_.now());
     if (world_.now() == turn_ends_) Probe();
   }
   advancing_ = false;
+}
+
+// The operator knows when no member is left, and then tries until there is a group.
+void PodStage::OrderBootstrap(const Application& app) {
+  if (!setup_.manual || setup_.arbiter) return;
+  const std::vector<Pod*>& pods = world_.Living(app.number);
+  const auto knows_group = [](const Pod* pod) {
+    return pod->Metadata() != nullptr || pod->Saved().value_or(record::Saved()).consensus;
+  };
+  const auto awake = std::ranges::find_if(pods, &Pod::IsAwake);
+  if (awake == pods.end() || std::ranges::any_of(pods, knows_group)) return;
+  (*awake)->machine->node()->Bootstrap().IgnoreError();
 }
 
 void PodStage::FinishTurn() {

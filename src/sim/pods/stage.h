@@ -64,6 +64,7 @@ class PodStage {
  private:
   std::unique_ptr<PodProcess> MakeProcess(Pod& pod);
   GroupWorker* MakeWorker(const Pod& pod);
+  void OrderBootstrap(const Application& app);
   void Probe();
 
   const PodSetup setup_;

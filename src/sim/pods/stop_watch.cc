@@ -13,9 +13,7 @@ namespace clusterkit::sim {
 namespace {
 
 std::optional<record::Consensus::State> ConsensusOnDisk(const Pod& pod) {
-  const absl::StatusOr<PersistentState> state = pod.machine->disk().Load();
-  const std::optional<record::Saved> saved =
-      state.ok() ? record::DecodeSaved(state->record) : std::nullopt;
+  const std::optional<record::Saved> saved = pod.Saved();
   return saved && saved->admitted ? saved->consensus : std::nullopt;
 }
 

@@ -18,6 +18,11 @@ constexpr absl::Duration kWallAtOrigin = absl::Seconds(1'700'000'000);
 
 }  // namespace
 
+std::optional<record::Saved> Pod::Saved() const {
+  const absl::StatusOr<PersistentState> state = machine->disk().Load();
+  return state.ok() ? record::DecodeSaved(state->record) : std::nullopt;
+}
+
 std::shared_ptr<const record::Hosting> Pod::Metadata() const {
   if (!Runs()) return nullptr;
   const std::shared_ptr<const ClusterView> view = machine->node()->view();
@@ -270,10 +275,7 @@ void PodWorld::Publish(int app) {
 std::vector<std::string> PodWorld::LookUp(Pod& pod) {
   const std::vector<Listing>& name = names_[pod.app];
   const auto later = std::ranges::upper_bound(name, now() - pod.name_lag, {}, &Listing::at);
-  Listing& answer = pod.answers.emplace_back(Listing{now(), {}});
-  if (later != name.begin()) answer.addresses = std::prev(later)->addresses;
-  while (pod.answers.front().at < now() - kAnswersKept) pod.answers.pop_front();
-  return answer.addresses;
+  return later != name.begin() ? std::prev(later)->addresses : std::vector<std::string>();
 }
 
 bool PodWorld::Reach(const Pod& one, const Pod& other) const {

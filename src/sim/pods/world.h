@@ -15,6 +15,7 @@
 
 #include "clusterkit/group_worker.h"
 #include "engine/hosted/hosting.h"
+#include "engine/record/note.h"
 #include "sim/machine.h"
 #include "sim/pods/setup.h"
 
@@ -35,6 +36,8 @@ struct Pod {
   GroupHandle Member() const { return Runs() ? machine->node()->group() : GroupHandle(); }
   // The cluster metadata that its process goes by. Null: there is none, or no process.
   std::shared_ptr<const record::Hosting> Metadata() const;
+  // What its disk holds of the cluster metadata. Empty: nothing.
+  std::optional<record::Saved> Saved() const;
 
   size_t number = 0;  // Counts the pods of both applications, from 0.
   int app = 0;
@@ -58,13 +61,12 @@ struct Pod {
   Instant side_until = Instant::InfinitePast();
   // Connections to the pod, and from it, are refused until these times.
   Instant no_way_in_until = Instant::InfinitePast(), no_way_out_until = Instant::InfinitePast();
-  std::deque<Listing> answers;  // What its lookups have lately returned.
+  bool overruled = false;  // An operator has had it bootstrap without the pods that are cut off.
 };
 
 class PodWorld final : private Machine::World, private Scheduler::Target {
  public:
   static constexpr uint16_t kPort = 7000;
-  static constexpr absl::Duration kAnswersKept = absl::Seconds(30);
 
   // `result` outlives this, and gets the violations, the digest and, with `trace`, the trace.
   PodWorld(const PodSetup& setup, RunResult& result, bool trace);

@@ -59,6 +59,7 @@ class Drawing {
 
   const DrawOptions& options_;
   Rng rng_;
+  const char* const bootstrap_;
   const bool defaults_, group_, releases_, aged_, strained_, refused_;
   std::vector<const ServerKind*> kinds_;
   FaultScript script_;
@@ -72,6 +73,7 @@ class Drawing {
 Drawing::Drawing(uint64_t seed, const DrawOptions& options, bool group)
     : options_(options),
       rng_(seed ^ 0x73657276657273),
+      bootstrap_(seed % 5 == 3 ? "automatic" : "manual"),
       defaults_(seed % 2 == 0),
       group_(group),
       releases_(group ? seed % 8 > 1 : seed % 8 > 5),
@@ -98,6 +100,7 @@ void Drawing::Configure() {
   if (refused_ && founders_ && nodes_ == 4) nodes_ = 6;
   StrAppend(&line, " nodes=", nodes_, " latency=", OneOf({100, 100, 500, 2000}),
             "us jitter=", OneOf({0, 100, 1000, 3000}), "us");
+  if (!founders_) StrAppend(&line, " bootstrap=", bootstrap_);
   sometimes(300, "zones=", 2 + rng_.Below(2));
   sometimes(300, "drift=", rng_.Below(1000));
   sometimes(300, "sync-threads=32");
@@ -135,8 +138,9 @@ void Drawing::ConfigureGroup() {
   };
   nodes_ = OneOf<uint64_t>({3, 3, 3, 4, 4, 5, 6});
   timeout_ = Options::ForGroup().node_timeout;
-  StrAppend(&line, " group=on nodes=", nodes_, " latency=", OneOf({100, 100, 500, 2000}),
-            "us jitter=", OneOf({0, 100, 1000, 3000}), "us");
+  StrAppend(&line, " group=on bootstrap=", bootstrap_, " nodes=", nodes_,
+            " latency=", OneOf({100, 100, 500, 2000}), "us jitter=", OneOf({0, 100, 1000, 3000}),
+            "us");
   sometimes(300, "zones=", 2 + rng_.Below(2));
   sometimes(300, "drift=", rng_.Below(10000));
   sometimes(300, "weights=on");

@@ -111,6 +111,8 @@ void Errands::CheckRestore(const Operator::Backup& backup, const Load::Counts& b
   ServerOptions options;
   options.node = Options::Loopback();
   options.seeds = {{"n0", ClientEndpoint(0).port}};
+  options.bootstrap = BootstrapMode::kAutomatic;
+  options.expect = 1;
   options.service.placement.shards = 2;
   options.service.initial_data.id = 1;
   options.service.initial_data.pieces = [&backup](SlotId slot) -> StateMachine::Pieces {

@@ -34,7 +34,6 @@ class GroupRun final : private Stage {
   bool AwaitOwners(const char* when);
   bool HealAll();
   void RestartAll(const std::string& how);
-  bool KnowsOnlyPresentAddresses(const Name& name) const;
   void Disaster(const Command& step);
   std::string WhyUneven() const;
   void CheckAtEnd();
@@ -180,24 +179,11 @@ void GroupRun::RestartAll(const std::string& how) {
   HealAll();
 }
 
-// A member that was last known at an address which no machine has any more is replaced by nobody.
-bool GroupRun::KnowsOnlyPresentAddresses(const Name& name) const {
-  std::vector<Endpoint> present;
-  for (const Name& other : all_.Running())
-    present.push_back(cluster_.node(other).view()->self().bus);
-  const std::shared_ptr<const ClusterView> view = cluster_.node(name).view();
-  return std::ranges::all_of(
-      view->nodes(), [&](const auto& node) { return std::ranges::contains(present, node->bus); });
-}
-
-// The machines either return with empty disks, which needs no operator, or never.
+// The machines return with empty disks, or never. Neither proves that their members have ended.
 void GroupRun::Disaster(const Command& step) {
   std::vector<Name> lost = all_.Running(), left = lost;
   std::erase_if(lost, [&](const Name& name) { return !step.HasWord(name); });
   std::erase_if(left, [&](const Name& name) { return step.HasWord(name); });
-  // New nodes could found a second group, if they are as many as they expect.
-  const bool replaced =
-      step.HasWord("replaced") && faults_.gone().empty() && std::ssize(lost) < setup_.nodes;
   if (left.empty() || lost.empty())
     return all_.LeaveOut("disaster", "no node would be left, or lost");
   if (step.HasWord("isolated")) {
@@ -211,11 +197,9 @@ void GroupRun::Disaster(const Command& step) {
     return view->record() == nullptr || !view->record()->member;
   });
   if (left.empty()) return all_.LeaveOut("disaster", "no member would be left");
-  const auto finds_all = [this](const Name& name) { return KnowsOnlyPresentAddresses(name); };
-  const bool needs_operator = !replaced || !std::ranges::all_of(left, finds_all);
-  for (const Name& name : lost) needs_operator ? faults_.Abandon(name) : faults_.Wipe(name);
+  for (const Name& name : lost)
+    step.HasWord("replaced") ? faults_.Wipe(name) : faults_.Abandon(name);
   faults_.HealAllBut({});
-  if (!needs_operator) return;
   ctl::Session session = operator_.At(left.front());
   if (const absl::Status status = ctl::Recover(session); !status.ok())
     violations_.push_back({"recovers", status.ToString()});

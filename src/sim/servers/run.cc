@@ -119,18 +119,20 @@ void ServerRun::OnWatch() {
   if (ends_pause_ && record_.newest() != nullptr && record_.newest()->content->paused) EndOrders();
 }
 
-// A new node cannot find its cluster if all of its seeds or founders are gone for good. Once its
-// log asks for it, the operator restarts it with the addresses of the members.
+// A new node cannot find its cluster if all of its seeds or founders are gone for good, or if it is
+// its own only seed. Once its log asks for it, the operator restarts it with the members as seeds.
 void ServerRun::ReplaceLostSeeds(const Name& name) {
   Site& site = all_.site(name);
   std::vector<Endpoint>& seeds = setup_.founders ? site.options.founders : site.options.seeds;
-  const auto is_gone = [this](const Endpoint& seed) { return faults_.gone(seed.host); };
+  const auto is_gone = [&](const Endpoint& seed) {
+    return faults_.gone(seed.host) || (!setup_.founders && seed.host == name);
+  };
   const auto has_record = [this](const Name& one) {
     return cluster_.node(one).view()->record() != nullptr;
   };
   if (!std::ranges::all_of(seeds, is_gone) || !faults_.calm() || !all_.Serves(name) ||
       has_record(name) ||
-      !absl::StrContains(site.notices, setup_.founders ? "correct the list" : "correct the seeds"))
+      !absl::StrContains(site.notices, setup_.founders ? "correct the list" : "seeds"))
     return;
   std::vector<Endpoint> members;
   for (const Name& other : all_.Running()) {

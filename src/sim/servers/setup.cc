@@ -23,7 +23,7 @@ constexpr char kServerKeys[] =
     " apply-threads=COUNT log-bytes=COUNT remembered-bytes=COUNT latency=TIME jitter=TIME"
     " drift=COUNT rests=SWITCH pause-limit=TIME faults=TEXT group=SWITCH releases=SWITCH"
     " wait-for-leases=SWITCH weights=SWITCH all-reads=SWITCH restore=COUNT min-zones=COUNT"
-    " primary-zones=TEXT";
+    " primary-zones=TEXT bootstrap=automatic|manual";
 
 // See syntax.cc of the campaign for the notation.
 const std::map<std::string, std::string>& ServerForms() {
@@ -98,17 +98,18 @@ absl::Status ReadNumbers(const Command& command, ServerSetup& setup) {
 
 }  // namespace
 
-// A later node counts all earlier ones, so that new nodes alone found no second cluster.
 ServerOptions ServerSetup::OptionsOf(int number) const {
   ServerOptions own = options;
   for (int i = 0; i < nodes; ++i)
     (founders ? own.founders : own.seeds).push_back({absl::StrCat("n", i), ClientEndpoint(0).port});
-  if (!founders && number >= nodes) own.expect = number + 1;
-  if (group) {
-    // The first members may all leave.
-    own.seeds = {{Deployment::kAll, ClientEndpoint(0).port}};
-    own.expect = std::max(nodes, number + 1);
+  if (!founders) {
+    own.bootstrap = manual ? BootstrapMode::kManual : BootstrapMode::kAutomatic;
+    // Without an operator, a later node counts all earlier ones. Otherwise new nodes at the
+    // addresses of all seeds could begin a second cluster.
+    own.expect = manual ? nodes : std::max(nodes, number + 1);
   }
+  // The first members may all leave.
+  if (group) own.seeds = {{Deployment::kAll, ClientEndpoint(0).port}};
   if (weights) own.service.placement.weight *= 1 + number % 3;
   if (zones > 0) own.zone = absl::StrCat("zone-", number % zones);
   return own;
@@ -135,6 +136,7 @@ absl::StatusOr<ServerSetup> ReadServerSetup(const std::string& line,
   time("jitter", setup.links.jitter);
   time("pause-limit", setup.pause_limit);
   flag("founders", setup.founders);
+  setup.manual = command.Named("bootstrap", "automatic") == "manual";
   flag("on-disk", setup.on_disk);
   flag("fast-reads", setup.fast_reads);
   flag("all-reads", setup.all_reads);

@@ -19,6 +19,7 @@ struct ServerSetup {
   int zones = 0;  // Node n is in zone n modulo this. Zero: no node has a zone.
   bool founders = false, on_disk = true, fast_reads = false;
   bool all_reads = false;  // Clients also wait for changes, read at replicas, and read pages.
+  bool manual = false;     // The nodes wait for the operator's bootstrap.
   bool group = false;      // The processes are members of a Group.
   bool releases = false;   // The hosts have a handler for revocations, and may take long in it.
   bool waits_for_leases = true;

@@ -43,7 +43,17 @@ void Stage::Join() {
 void Stage::Watch() {
   all_.After(kWatchEvery, [this] { Watch(); });
   OnWatch();
+  OrderBootstrap();
   grants_.Probe();
+}
+
+// The operator knows that this is a first start, and tries until a cluster exists.
+void Stage::OrderBootstrap() {
+  if (!setup_.manual || setup_.founders || record_.newest() != nullptr) return;
+  const std::vector<Name> running = all_.Running();
+  if (running.empty()) return;
+  cluster_.After(running.front(), absl::ZeroDuration(),
+                 [this, name = running.front()] { cluster_.node(name).Bootstrap().IgnoreError(); });
 }
 
 void Stage::OnMoment(const RecordWatch::Moment& moment) {

@@ -61,6 +61,7 @@ class Stage {
  private:
   void Join();
   void Watch();
+  void OrderBootstrap();
   void OnMoment(const RecordWatch::Moment& moment);
   void Begin(const std::string& line);
 
