@@ -106,7 +106,7 @@ def group_gaps(program: str, mode: str, strike: str, trials: int) -> list[float]
         def start(place: int) -> Process:
             addresses = [f"{host}:7000" for host in folder.net.hosts]
             return folder.start(place, program, mode, addresses[place], "--open-bus",
-                                "--seeds=" + ",".join(addresses[:3]),
+                                "--seeds=" + ",".join(addresses[:3]), "--bootstrap=automatic",
                                 f"--directory={tempfile.mkdtemp(dir=folder.directory)}")
 
         running = [start(place) for place in places]

@@ -4,8 +4,8 @@
   bench/pods.py --bin build/release/bin [--trials 3] [start] [rollout] [merge] [arbiter]
 
 Each member has the default options, a network namespace, a new address and an empty folder. Its
-seed is one name that lists all members. The script needs root and iproute2, and `arbiter` needs
-PostgreSQL.
+seed is one name that lists all members, and the first members have --bootstrap=automatic. The
+script needs root and iproute2, and `arbiter` needs PostgreSQL.
 """
 
 import argparse
@@ -34,6 +34,7 @@ import postgres_server  # noqa: E402
 from launcher import Launcher  # noqa: E402
 
 PROBE_PERIOD = 2  # Seconds between two questions for /readyz.
+BY_NAME = "--seeds=members.test:7000"
 
 
 def wait_until(holds: Callable[[], object], what: str, pause: float = 0.1) -> None:
@@ -61,7 +62,7 @@ class Pods(Launcher[int]):
                         ["sh", "-c", 'mount --bind hosts /etc/hosts && exec "$@"', "sh",
                          *self.command, f"{self.net.hosts[place]}:7000", "--open-bus",
                          "--http-port=7002", f"--directory={tempfile.mkdtemp(dir=self.directory)}",
-                         *(flags or ["--seeds=members.test:7000"])],
+                         *(flags or [BY_NAME])],
                         self.net.places[place], stderr=subprocess.DEVNULL,
                         env=dict(os.environ, RESOLV_MULTI="on"))
 
@@ -120,7 +121,7 @@ def new_pods(size: int, command: list[str]) -> Iterator[Pods]:
 def start_together(command: list[str], size: int) -> tuple[float, ...]:
     with new_pods(size, command) as pods:
         began = time.monotonic()
-        pods.start(range(size))
+        pods.start(range(size), BY_NAME, "--bootstrap=automatic")
         launched = time.monotonic() - began
         took = pods.await_even(range(size)) - began
         return (took, launched, statistics.mean(map(pods.bytes_sent, range(size))) / 1000,
@@ -130,7 +131,7 @@ def start_together(command: list[str], size: int) -> tuple[float, ...]:
 def roll_out(command: list[str], size: int, surge: bool) -> tuple[float, ...]:
     """Replaces one member at a time, and goes on when the new one is ready."""
     with new_pods(2 * size, command) as pods:
-        pods.start(range(size))
+        pods.start(range(size), BY_NAME, "--bootstrap=automatic")
         pods.await_even(range(size))
         time.sleep(3)
         began = time.monotonic()
@@ -147,16 +148,21 @@ def roll_out(command: list[str], size: int, surge: bool) -> tuple[float, ...]:
         return (sum(gained) / kvtools.SLOTS,)
 
 
-def merge(command: list[str]) -> tuple[float, ...]:
+def merge(command: list[str], ctl: pathlib.Path) -> tuple[float, ...]:
     """Three members found a second group on a bridge of their own, which is then given up."""
     elder, younger = range(3), range(3, 6)
     with new_pods(6, command) as pods:
-        flags = "--expect=3", "--seeds=" + ",".join(f"{host}:7000" for host in pods.net.hosts)
+        def addresses(places: Sequence[int]) -> str:
+            return ",".join(f"{pods.net.hosts[place]}:7000" for place in places)
+
         subprocess.run(["ip", "link", "add", "apart", "up", "type", "bridge"], check=True)
         for place in younger:
             subprocess.run(["ip", "link", "set", f"server{place}", "master", "apart"], check=True)
-        for side in (elder, younger):
-            pods.start(side, *flags)
+        for side, other in ((elder, younger), (younger, elder)):
+            pods.start(side, f"--seeds={addresses(range(6))}")
+            subprocess.run(["ip", "netns", "exec", pods.net.places[side[0]], ctl,
+                            addresses(side[:1]), "bootstrap", f"--without={addresses(other)}"],
+                           check=True, stdout=subprocess.DEVNULL)
             pods.await_even(side)
         time.sleep(3 + 3 * random.random())
         began = time.monotonic()
@@ -179,7 +185,7 @@ def survive(command: list[str], size: int, name: str) -> tuple[float, ...]:
             return sum(shares) == postgres_rounds.PARTITIONS
 
         began = time.monotonic()
-        pods.start(range(size), "--seeds=members.test:7000", f"--cluster-name={name}")
+        pods.start(range(size), BY_NAME, f"--cluster-name={name}")
         wait_until(lambda: owned(range(size)), "the partitions have owners")
         founded = time.monotonic() - began
         time.sleep(6 + 3 * random.random())
@@ -212,7 +218,7 @@ def measure(subject: str, programs: pathlib.Path, trials: range) -> None:
                 [roll_out(member, size, surge) for _ in trials])
     elif subject == "merge":
         say("two groups meet", ["s of overlap", "s until the shares are even"],
-            [merge(member) for _ in trials])
+            [merge(member, programs / "clusterkit-ctl") for _ in trials])
     elif subject == "arbiter":
         folder = postgres_server.find_programs()
         if folder is None:

@@ -124,7 +124,8 @@ def etcd(program: str, name: str = "etcd") -> System:
 def ours(programs: pathlib.Path, name: str = "clusterkit", *, seeds: bool = True,
          rocksdb: bool = True) -> System:
     """Without seeds the nodes are founders, which make one shard."""
-    peers = ("--seeds=" if seeds else "") + ",".join(f"{host}:7000" for host in HOSTS)
+    addresses = ",".join(f"{host}:7000" for host in HOSTS)
+    peers = [f"--seeds={addresses}", "--bootstrap=automatic"] if seeds else [addresses]
 
     def controls(host: str) -> bool:
         asked = subprocess.run([programs / "clusterkit-ctl", f"{host}:7000", "status", "--json"],
@@ -135,7 +136,7 @@ def ours(programs: pathlib.Path, name: str = "clusterkit", *, seeds: bool = True
 
     return System(name,
                   lambda host: [str(programs / "client_load"), *(["--rocksdb"] if rocksdb else []),
-                                f"{host}:7000", peers, "--copies=3", "--open-bus"],
+                                f"{host}:7000", *peers, "--copies=3", "--open-bus"],
                   lambda host, patience: False, controls, " is set aside")
 
 

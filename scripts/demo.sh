@@ -12,7 +12,7 @@ cd "$(dirname "$0")/.."
 
 printf 'Dependencies and build\n'
 scripts/install_deps.sh --demo
-scripts/build.sh release workers sharded_counter kvserver
+scripts/build.sh release workers sharded_counter clusterkit-ctl kvserver
 python3 -B scripts/demo_workers.py build/release/bin/workers
 python3 -B scripts/demo_growth.py build/release/bin/sharded_counter
 exec python3 -B scripts/demo.py --server build/release/bin/kvserver "$@"

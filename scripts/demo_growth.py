@@ -3,11 +3,13 @@
 
   scripts/demo_growth.py build/release/bin/sharded_counter
 
+clusterkit-ctl must be in the same folder as the program.
 Exit status 0 only if the shards were spread and healed, and no acknowledged write was lost.
 """
 
 import argparse
 import pathlib
+import subprocess
 import sys
 import time
 
@@ -27,10 +29,17 @@ def draw(nodes: fleet.Fleet) -> None:
 
 
 def show(nodes: fleet.Fleet) -> bool:
-    print("\nThree nodes with the same --seeds found a cluster. A column is a shard: P is its "
-          "primary, o a replica.")
+    print("\nThree nodes with the same --seeds wait for the command that begins their cluster.")
     nodes.start(*nodes.ports[:3])
+    command = [str(nodes.ports[0]), "bootstrap"]
+    print("  $ clusterkit-ctl", *command, flush=True)
+    done = subprocess.run([nodes.program.with_name("clusterkit-ctl"), *command], check=False,
+                          stdout=subprocess.PIPE, stderr=subprocess.STDOUT, text=True)
+    print("  " + done.stdout.strip().rpartition("\n")[2])
+    if done.returncode != 0:
+        return False
     nodes.settle()
+    print("\nA column is a shard: P is its primary, o a replica.")
     draw(nodes)
     keys = [fleet.key_in(shard) for shard in nodes.shards()]
 
@@ -70,7 +79,8 @@ def main() -> int:
     parser = argparse.ArgumentParser(description=__doc__,
                                      formatter_class=argparse.RawDescriptionHelpFormatter)
     parser.add_argument("program", type=pathlib.Path)
-    with fleet.running(parser.parse_args().program, 6, ["--replace-after=2s"]) as nodes:
+    options = ["--bootstrap=manual", "--replace-after=2s"]  # Manual, as on several machines.
+    with fleet.running(parser.parse_args().program, 6, options) as nodes:
         try:
             if show(nodes):
                 return 0

@@ -43,11 +43,15 @@ class Fleet(Launcher[int]):
         return "abc"[self.ports.index(port) % 3]
 
     def start(self, *ports: int, seeds: bool = True) -> None:
-        """Without `seeds` the first three are founders, which make one shard."""
-        peers = ("--seeds=" if seeds else "") + ",".join(map(str, self.ports[:3]))
+        """With `seeds` a cluster begins by itself, unless the options say --bootstrap=manual.
+
+        Without `seeds` the first three are founders, which make one shard.
+        """
+        first = ",".join(map(str, self.ports[:3]))
+        peers = [f"--seeds={first}", "--bootstrap=automatic"] if seeds else [first]
         for port in ports:
             zone = [f"--zone={self.zone(port)}"] if self.zones else []
-            self.launch(port, [self.program, port, peers, *zone, *self.options])
+            self.launch(port, [self.program, port, *peers, *zone, *self.options])
 
     def logs(self) -> str:
         return "".join(path.read_text(errors="replace") for path in self.directory.glob("*.log"))

@@ -217,7 +217,7 @@ class Conformance:
                 == self.nodes.zone(port), PATIENCE, "the own zone answers")
 
     def test_with_tls_only_a_trusted_client_is_served(self):
-        with fleet.running(PROGRAM, 3, ["--expect=1", "--copies=1", "--shards=1"]) as secure:
+        with fleet.running(PROGRAM, 3, ["--copies=1", "--shards=1"]) as secure:
             own, other = (str(secure.directory / name) for name in ("own.pem", "other.pem"))
             for pem in own, other:
                 subprocess.run(["openssl", "req", "-x509", "-newkey", "ed25519", "-nodes", "-subj",

@@ -13,7 +13,7 @@ class SessionStore(unittest.TestCase):
     def start(self, port):
         node = subprocess.Popen(
             [BIN / "session_store", str(port), f"--seeds={','.join(map(str, self.ports))}",
-             "--shards=6", "--node-timeout=3s"],
+             "--shards=6", "--node-timeout=3s", "--bootstrap=automatic"],
             cwd=self.directory, stdin=subprocess.PIPE, stdout=subprocess.PIPE, text=True,
             preexec_fn=kvtools.die_with_parent)
         self.addCleanup(node.communicate)

@@ -11,6 +11,7 @@ from programs import ExampleTest, free_ports, kvtools, path_of
 
 wait_until = kvtools.wait_until
 KEYS = [f"key{n}" for n in range(16)]
+DURABLE = ("lock_service", "session_store", "sharded_rocksdb")
 
 
 def get(port, path):
@@ -31,6 +32,9 @@ class OperatedTest(ExampleTest):
         self.programs = {}
 
     def start_node(self, port, *arguments, program="sharded_counter"):
+        """With loopback seeds, the cluster of any program begins by itself."""
+        if program in DURABLE and any(str(word).startswith("--seeds=") for word in arguments):
+            arguments = ("--bootstrap=automatic", *arguments)
         self.programs[port] = self.start(program, port, *arguments)
 
     def found(self, count, *arguments):

@@ -145,6 +145,7 @@ class OperatorsLines(AccessTest):
         host, = net.hosts
         network.enter(net.places[0])
         node = self.start("sharded_rocksdb", f"{host}:7000", f"--seeds={host}:7000")
+        self.expect(0, "has begun", f"{host}:7000", "bootstrap")
         wait_until(lambda: ask(7000, "SET a b", host) == "OK", 60, "the node serves")
         self.expect(0, "", f"{host}:7000", "pause")
         self.assertIn("no node has the address", ask(7000, "MOVE 0 1 \x1b[2J:1", host))

@@ -128,7 +128,7 @@ class ManyShards(OperatedTest):
             os.write(keyboard, answer)
             self.expect(code, words, first, "recover", stdin=terminal)
         self.assertEqual(self.status(first)["record"]["generation"], 1)
-        self.start_node(free_ports(1)[0], f"--seeds={first}", "--expect=3")
+        self.start_node(free_ports(1)[0], f"--seeds={first}")
         self.assert_data_is_kept()
 
     @unittest.skipIf("ASAN_OPTIONS" in os.environ and os.cpu_count() < 4,

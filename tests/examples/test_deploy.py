@@ -38,6 +38,7 @@ class Deploy(OperatedTest):
                 self.assertLessEqual(set(moved), set(arguments))
                 self.programs[port] = self.start(
                     "sharded_rocksdb", *(moved.get(word, word) for word in arguments))
+            self.expect(0, "has begun", ports[0], "bootstrap")
             self.assertEqual(self.wait_ok(ports[0], 3)["survives"], 1)
         for path in probes:
             self.assertEqual([get(http, path)[0] for http in ports[6:]], [200] * 3)
@@ -71,7 +72,8 @@ class Deploy(OperatedTest):
         self.assertEqual(pods["podManagementPolicy"], "Parallel")
         self.assertEqual(service["selector"], pods["template"]["metadata"]["labels"])
         container, = pods["template"]["spec"]["containers"]
-        self.assertIn(f"--expect={pods['replicas']}", container["args"])
+        self.assertEqual(pods["replicas"], 3)  # A bootstrap by a DNS name expects so many.
+        self.assertIn("--cluster-name=store.$(NAMESPACE)", container["args"])
         self.assertIn({"name": "http", "containerPort": 7002}, container["ports"])
         self.assertLessEqual(set(re.findall(r"\$\((\w+)\)", " ".join(container["args"]))),
                              {variable["name"] for variable in container["env"]})

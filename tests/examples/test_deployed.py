@@ -108,7 +108,7 @@ class Deployed(OperatedTest):
     def try_each_command(self):
         commands = re.findall(r"^  ([a-z][a-z-]*) \[?(NODE|DIR|KEY|VALUE)?",
                               self.ctl("--help").stdout, re.M)
-        self.assertGreaterEqual(len(commands), 13)
+        self.assertGreaterEqual(len(commands), 14)
         self.assertIn(("set-config", "VALUE"), commands)
         arguments = {"": [], "NODE": [self.address(2)], "DIR": ["stolen"], "KEY": ["colour"],
                      "VALUE": ["green"]}
@@ -144,6 +144,7 @@ class Deployed(OperatedTest):
 
     def assert_serves_and_is_closed(self, probes=()):
         as_operator = f"--pem={self.pem['cluster']}"
+        self.expect(0, "has begun", self.address(0), "bootstrap", as_operator)
         self.wait_ok(self.address(0), 3, as_operator)
         for host in self.hosts:
             for path in probes:

@@ -1,4 +1,4 @@
-"""Groups of real processes, with default options and no operator."""
+"""Groups of real processes, with default options."""
 
 import re
 import signal
@@ -25,6 +25,9 @@ class Workers(OperatedTest):
                  for line in self.programs[port].printed())
         return [(int(one[2]) * (1 if one[1] == "gained" else -1), int(one[3]))
                 for one in found if one]
+
+    def bootstrap_without(self, port, *absent):
+        self.expect(0, "has begun", port, "bootstrap", "--without=" + ",".join(map(str, absent)))
 
     def shared_by(self, *ports):
         """Waits for even shares, and returns the tokens that were given."""
@@ -96,17 +99,16 @@ class Workers(OperatedTest):
         self.assertEqual(self.programs[ports[2]].process.wait(30), 0)
         self.shared_by(*ports[:2])
 
-    def test_a_node_that_waits_for_its_group_is_healthy_and_founds_one_by_recover(self):
+    def test_a_node_that_waits_for_its_group_is_healthy_and_begins_one_by_bootstrap(self):
         port, http = self.ports[0], self.ports[4]
         self.add(port, arguments=[f"--http-port={http}"])
         wait_until(lambda: get(http, "/healthz")[0] == 200, 30, "the node listens")
         self.assertEqual(get(http, "/readyz")[0], 503)
-        self.expect(5, f"127.0.0.1:{port} recover", port, "status")
-        asked = self.ctl(port, "recover")
-        self.assertIn("founds a new one alone", asked.stdout)
-        self.assertNotEqual(asked.returncode, 0)
+        self.expect(5, "no group exists yet", port, "status")
+        self.programs[port].wait_for(f"clusterkit-ctl 127.0.0.1:{port} bootstrap --without=")
+        self.expect(1, "use bootstrap", port, "recover", "--yes")
         self.assertEqual(self.changes(port), [])
-        self.expect(0, "the cluster is recovered", port, "recover", "--yes")
+        self.bootstrap_without(port, *self.ports[1:3])
         self.shared_by(port)
         self.assertEqual(get(http, "/readyz")[0], 200)
         self.add(self.ports[1])
@@ -115,12 +117,14 @@ class Workers(OperatedTest):
     def test_two_groups_merge_and_say_so(self):
         elder, younger, http = self.ports[:3]
         self.seeds = f"--seeds={elder},{younger}"
-        self.add(elder, arguments=["--expect=1", f"--http-port={http}"])
+        self.add(elder, arguments=[f"--http-port={http}"])
+        self.bootstrap_without(elder, younger)
         self.shared_by(elder)
         self.programs[elder].kill()
-        self.add(younger, arguments=["--expect=1"])
+        self.add(younger)
+        self.bootstrap_without(younger, elder)
         self.shared_by(younger)
-        self.add(elder, arguments=["--expect=1", f"--http-port={http}"])
+        self.add(elder, arguments=[f"--http-port={http}"])
         self.wait_status(elder, lambda status: status["state"] == "ok" and len(status["nodes"]) == 2
                          and status["record"]["groups_merged"] == 1, "the groups are one")
         self.expect(0, "1 other group has merged into this one", younger, "status")
@@ -129,12 +133,14 @@ class Workers(OperatedTest):
     def test_a_group_stays_ready_beside_an_elder_one_that_has_no_majority(self):
         elders, younger, http = self.ports[:3], self.ports[3], self.ports[4]
         self.seeds = "--seeds=" + ",".join(map(str, self.ports[:4]))
-        self.add(*elders, arguments=["--expect=3"])
+        self.add(*elders)
+        self.bootstrap_without(elders[0], younger)
         self.shared_by(*elders)
         self.wait_ok(elders[0], 3)
         self.programs[elders[0]].kill()
         self.wipe(*elders[1:])
-        self.add(younger, arguments=["--expect=1", f"--http-port={http}"])
+        self.add(younger, arguments=[f"--http-port={http}"])
+        self.bootstrap_without(younger, *elders)
         self.shared_by(younger)
         self.add(elders[0])
 
@@ -148,13 +154,13 @@ class TwoClusters(OperatedTest):
     def test_both_clusters_of_a_service_say_so_and_the_younger_is_not_ready(self):
         elder, younger, *pages = free_ports(4)
 
-        def start(port, http):
-            self.start_node(port, f"--seeds={elder},{younger}", "--expect=1", "--copies=1",
-                            f"--http-port={http}")
-        start(elder, pages[0])
+        def start(port, http, other):
+            self.start_node(port, f"--seeds={elder},{younger}", "--copies=1", f"--http-port={http}")
+            self.expect(0, "has begun", port, "bootstrap", f"--without={other}")
+        start(elder, pages[0], younger)
         self.wait_ok(elder, 1)
         self.programs[elder].process.send_signal(signal.SIGSTOP)
-        start(younger, pages[1])
+        start(younger, pages[1], elder)
         self.wait_ok(younger, 1)
         self.programs[elder].process.send_signal(signal.SIGCONT)
         for port, http, age, ready in ((elder, pages[0], "younger", 200),

@@ -130,7 +130,8 @@ class Cluster:
         node.process = self.spawn(
             self.net.places[node.place], node, "nemesis_counters", self.address(node),
             "--seeds=" + ",".join(map(self.address, self.nodes)), f"--directory={node.directory}",
-            f"--shards={SHARDS}", f"--copies-port={COPIES_PORT}", "--open-bus")
+            f"--shards={SHARDS}", f"--copies-port={COPIES_PORT}", "--open-bus",
+            "--bootstrap=automatic")  # Faults strike the bootstrap too, so it may have to repeat.
 
     def await_bus(self, node):
         sockets = ["ss", "--net", self.net.places[node.place], "-Hltn", f"sport = {BUS_PORT}"]

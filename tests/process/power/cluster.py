@@ -30,7 +30,7 @@ class Cluster(Launcher):
         self._environment = {} if sync else {"NO_SYNC": "1"}
 
     def __enter__(self):
-        self.start(*self.nodes)
+        self.start(*self.nodes, flags=["--bootstrap=automatic"])
         return self
 
     def log(self, node):
@@ -41,10 +41,10 @@ class Cluster(Launcher):
             with open(self.log(node), "a") as log:
                 print(f"=== {text}", file=log)
 
-    def start(self, *nodes):
+    def start(self, *nodes, flags=()):
         for node in nodes:
             self.launch(node, [self.programs / "sharded_rocksdb", self.ports[node],
-                               f"--directory={self.directories[node]}", *self.arguments],
+                               f"--directory={self.directories[node]}", *self.arguments, *flags],
                         cwd=None, env=self._environment)
 
     def send(self, number, *nodes):
