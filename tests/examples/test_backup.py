@@ -83,7 +83,8 @@ class Backup(ExampleTest):
         first, restore = new.ports[0], f"--restore={self.directory / 'saved'}"
         new.options = [restore]
         new.start(first)
-        kvtools.wait_until(lambda: "1 of the 2" in new.logs(), 30, "the first node waits")
+        kvtools.wait_until(lambda: f"no new node answers at 127.0.0.1:{new.ports[1]}" in new.logs(),
+                           30, "the first node waits")
         new.kill(first)
         new.options = []
         new.start(*new.ports)

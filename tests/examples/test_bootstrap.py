@@ -18,6 +18,13 @@ from with_python import clusterkit  # noqa: E402
 PATIENCE = 60
 
 
+def ask(port, line):
+    """Empty: nobody answers."""
+    with contextlib.suppress(OSError), contextlib.closing(Client(port, PATIENCE)) as client:
+        return client.ask(line)
+    return ""
+
+
 class BootstrapTest(OperatedTest):
     def setUp(self):
         super().setUp()
@@ -38,17 +45,15 @@ class BootstrapTest(OperatedTest):
             f"WARNING .*found no cluster.*clusterkit-ctl 127.0.0.1:{port} bootstrap", PATIENCE)
         self.assertIsNone(self.status(port)["record"])
 
-    def client(self):
-        return self.enterContext(clusterkit.Client(
-            [f"127.0.0.1:{port}" for port in self.ports], connect_timeout=PATIENCE,
-            timeout=PATIENCE))
-
 
 @unittest.skipUnless(os.path.exists(path_of("sharded_rocksdb")), "RocksDB is missing")
 class DataOnDisk(BootstrapTest):
     def launch_in(self, folder):
         (self.directory / folder).mkdir(exist_ok=True)
         self.launch("sharded_rocksdb", self.ports, f"--directory={folder}")
+
+    def await_answer(self, line, answer):
+        wait_until(lambda: any(ask(port, line) == answer for port in self.ports), PATIENCE, answer)
 
     def test_it_begins_by_the_command_and_never_as_empty_in_another_directory(self):
         first = self.ports[0]
@@ -57,7 +62,7 @@ class DataOnDisk(BootstrapTest):
             self.assert_waits(port)
         self.expect(5, f"clusterkit-ctl 127.0.0.1:{first} bootstrap", first, "status")
         self.expect(0, "has begun", first, "bootstrap")
-        self.assertEqual(self.client().write("fruit", "SET fruit apples"), b"OK")
+        self.await_answer("SET fruit apples", "OK")
         for port in self.ports:
             self.expect(1, "knows a cluster already", port, "bootstrap")
         self.wait_ok(first, 3)
@@ -67,12 +72,11 @@ class DataOnDisk(BootstrapTest):
         for port in self.ports:
             self.assert_waits(port)
         # The node holds the request for longer than an automatic bootstrap would take.
-        with contextlib.closing(Client(first, PATIENCE)) as lines:
-            self.assertRegex(lines.ask("GET fruit"), "^REFUSED")
+        self.assertRegex(ask(first, "GET fruit"), "^REFUSED")
 
         self.kill(*self.ports)
         self.launch_in("right")
-        self.assertEqual(self.client().read("fruit", "fruit"), b"VALUE apples")
+        self.await_answer("GET fruit", "VALUE apples")
 
 
 class Groups(BootstrapTest):
@@ -148,6 +152,11 @@ class Orders(BootstrapTest):
 
 
 class Clients(BootstrapTest):
+    def client(self):
+        return self.enterContext(clusterkit.Client(
+            [f"127.0.0.1:{port}" for port in self.ports], connect_timeout=PATIENCE,
+            timeout=PATIENCE))
+
     def begin(self):
         (self.directory / "nodes").mkdir()
         self.launch("sharded_counter", self.ports, "--directory=nodes")

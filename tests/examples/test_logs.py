@@ -44,7 +44,7 @@ class Logs(ExampleTest):
             self.assertLessEqual(len(log), 8, log)
             # On a busy machine the last process starts seconds after the first.
             self.assertEqual([text for level, text in log if level != "INFO" and
-                              not re.search("stood still|have met|no answer yet", text)], [])
+                              not re.search("stood still|no new node answers", text)], [])
             program.wait_for(r"has (bootstrapped|joined) .*, which has 3 (members|nodes): ")
 
     def test_a_group_starts_in_a_few_lines_and_tells_of_a_stop(self):
