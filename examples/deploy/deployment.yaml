@@ -120,6 +120,8 @@ spec:
             - --directory=/state
             - --http-port=7002
             - --api-port=8000
+            # The network policy decides who may call the API. Port 7000 still asks for a certificate.
+            - --open-clients=true
           env:
             - name: POD_IP
               valueFrom: {fieldRef: {fieldPath: status.podIP}}

@@ -4,6 +4,7 @@
 //   grpc_service GRPC_HOST:PORT ADDRESS [OPTION]...
 //
 // CLUSTER_PEM and CLIENT_PEM name files for TLS: see docs/security.md. CLIENT_PEM also guards gRPC.
+// Without it, GRPC_HOST must be a loopback address unless --open-clients is given.
 
 #include <grpcpp/grpcpp.h>
 
@@ -12,6 +13,7 @@
 #include <map>
 
 #include "absl/strings/ascii.h"
+#include "absl/strings/match.h"
 #include "absl/strings/str_split.h"
 #include "absl/time/clock.h"
 #include "client_pem.h"
@@ -104,6 +106,12 @@ bool HasRevocationList(std::string pem) {
   return false;
 }
 
+bool IsOnlyForThisMachine(const std::string& address) {
+  const std::string host = address.substr(0, address.rfind(':'));
+  return host == "localhost" || host == "[::1]" || absl::StartsWith(address, "unix:") ||
+         (absl::StartsWith(host, "127.") && host.find_first_not_of("0123456789.") == host.npos);
+}
+
 std::shared_ptr<grpc::ServerCredentials> Credentials() {
   const std::optional<std::string> pem = ReadClientPem();
   if (!pem) return grpc::InsecureServerCredentials();
@@ -148,6 +156,13 @@ int main(int argc, char** argv) {
     std::cerr << "CLIENT_PEM holds a revocation list, which gRPC would ignore, so a revoked key "
                  "could still read and write: remove the list, and lock the key out by a new file "
                  "or a new authority for all clients, as docs/security.md shows\n";
+    return 1;
+  }
+  if (!tls->clients && !options->open_clients && !options->node.open_bus &&
+      !IsOnlyForThisMachine(api_address)) {
+    std::cerr << "whoever reaches " << api_address << " could read and write all data: set "
+              << "CLIENT_PEM, choose a loopback address, or pass --open-clients where no stranger "
+              << "reaches it\n";
     return 1;
   }
   options->security = tls->nodes.get();

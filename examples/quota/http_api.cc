@@ -1,21 +1,58 @@
 #include "http_api.h"
 
+#include <netdb.h>
 #include <sys/socket.h>
 
+#include <algorithm>
 #include <array>
 #include <chrono>
 #include <utility>
 
 #include "absl/cleanup/cleanup.h"
 #include "absl/strings/ascii.h"
+#include "absl/strings/match.h"
+#include "absl/strings/strip.h"
 
 namespace {
 
 constexpr int kOk = 200, kUnknown = 500;
-constexpr std::array<std::pair<absl::StatusCode, int>, 3> kRefusals = {
+constexpr std::array<std::pair<absl::StatusCode, int>, 4> kRefusals = {
     {{absl::StatusCode::kInvalidArgument, 400},
+     {absl::StatusCode::kPermissionDenied, 403},
      {absl::StatusCode::kResourceExhausted, 429},
      {absl::StatusCode::kUnavailable, 503}}};
+
+// `host` may be a name, and `address` is numeric.
+bool HasAddress(const std::string& host, absl::string_view address) {
+  addrinfo* found = nullptr;
+  if (getaddrinfo(host.c_str(), nullptr, nullptr, &found) != 0) return false;
+  const absl::Cleanup release = [found] { freeaddrinfo(found); };
+  for (const addrinfo* one = found; one != nullptr; one = one->ai_next) {
+    std::array<char, NI_MAXHOST> text = {};
+    if (getnameinfo(one->ai_addr, one->ai_addrlen, text.data(), text.size(), nullptr, 0,
+                    NI_NUMERICHOST) == 0 &&
+        address == text.data())
+      return true;
+  }
+  return false;
+}
+
+absl::Status Admit(const Quotas& quotas, bool open_to_all, const httplib::Request& request) {
+  // A browser adds this header to each POST, and any page can make it send one.
+  if (request.has_header("Origin"))
+    return absl::PermissionDeniedError("this API takes no requests of web pages");
+  const absl::string_view peer = absl::StripPrefix(request.remote_addr, "::ffff:");
+  if (open_to_all || absl::StartsWith(peer, "127.") || peer == "::1") return absl::OkStatus();
+  if (std::ranges::any_of(quotas.group().Members(), [&](const clusterkit::MemberInfo& member) {
+        return HasAddress(member.address.host, peer);
+      }))
+    return absl::OkStatus();
+  // A member that has only just joined may not be known here yet, and tries again.
+  return {request.has_param("forwarded") ? absl::StatusCode::kUnavailable
+                                         : absl::StatusCode::kPermissionDenied,
+          absl::StrCat(peer, " is not the machine of a member: pass --open-clients where no ",
+                       "stranger reaches this port")};
+}
 
 // A forwarded request is not forwarded again, so members with different views cannot form a loop.
 absl::StatusOr<int64_t> Take(Quotas& quotas, std::atomic<int>& open,
@@ -74,7 +111,7 @@ absl::Time HttpPeers::Now() {
   return absl::UnixEpoch() + absl::FromChrono(std::chrono::steady_clock::now().time_since_epoch());
 }
 
-HttpApi::HttpApi(Quotas& quotas) {
+HttpApi::HttpApi(Quotas& quotas, bool open_to_all) {
   server_.new_task_queue = [] { return new httplib::ThreadPool(size_t{2} * kMaxOpen); };
   server_.set_keep_alive_max_count(1);  // An idle connection would take a thread.
   server_.set_tcp_nodelay(true);
@@ -84,10 +121,11 @@ HttpApi::HttpApi(Quotas& quotas) {
     setsockopt(socket, SOL_SOCKET, SO_REUSEADDR, &kOn, sizeof kOn);
     socket_ = socket;
   });
-  server_.Post("/take",
-               [this, &quotas](const httplib::Request& request, httplib::Response& response) {
-                 Answer(Take(quotas, open_, request), response);
-               });
+  server_.Post("/take", [this, &quotas, open_to_all](const httplib::Request& request,
+                                                     httplib::Response& response) {
+    const absl::Status admitted = Admit(quotas, open_to_all, request);
+    Answer(admitted.ok() ? Take(quotas, open_, request) : admitted, response);
+  });
 }
 
 HttpApi::~HttpApi() {

@@ -5,7 +5,8 @@
 // The answer is 200 with the tenant's count, 400 for a bad request, or 429 over the limit. After
 // 503 nothing was counted, and after 500 the request may have been counted.
 //
-// The port asks for no credentials, so only your own programs should reach it.
+// The port asks for no credentials. So it answers 403 to web pages, and unless it is open, to all
+// machines but this one and those of the other members.
 
 #ifndef CLUSTERKIT_EXAMPLES_QUOTA_HTTP_API_H_
 #define CLUSTERKIT_EXAMPLES_QUOTA_HTTP_API_H_
@@ -36,8 +37,8 @@ class HttpApi {
   // left for forwarded requests, or two busy members would wait for each other.
   static constexpr int kMaxOpen = 64;
 
-  // `quotas` outlives this.
-  explicit HttpApi(Quotas& quotas);
+  // `quotas` outlives this. `open_to_all`: callers are admitted from any machine.
+  HttpApi(Quotas& quotas, bool open_to_all);
   // Answers the requests that are open.
   ~HttpApi();
 

@@ -76,7 +76,7 @@ int main(int argc, char** argv) {
   PostgresLedger ledger(database);
   HttpPeers peers;
   Quotas quotas(ledger, peers);
-  HttpApi api(quotas);
+  HttpApi api(quotas, server.open_clients || server.node.open_bus);
   const absl::Status bound = api.Bind(server.listen_host.value_or(server.host), *api_port);
   if (!bound.ok()) return Fail(bound, 1);
 

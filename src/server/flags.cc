@@ -99,6 +99,9 @@ constexpr char kHelpOfLogLevel[] =
 constexpr char kHelpOfOpenBus[] =
     "trust every machine that reaches this one; without this or TLS, only\n"
     "processes on this machine are admitted";
+constexpr char kHelpOfOpenClients[] =
+    "serve every machine that reaches this one; without this, TLS or\n"
+    "--open-bus, only clients on this machine are admitted";
 constexpr char kHelpOfNoOperators[] = "refuse clusterkit-ctl";
 constexpr char kHelpOfNoCrashEvidence[] =
     "do not take a refused connection as proof of a crash; pass this if a\n"
@@ -221,6 +224,10 @@ constexpr Flag kServerFlags[] = {
     {"--open-bus", "", kHelpOfOpenBus, kHelpOfOpenBus,
      [](FlagText value, Group::Options& options) {
        return SetFlag(options.server.node.open_bus, value == "on");
+     }},
+    {"--open-clients", "", kHelpOfOpenClients, kHelpOfOpenClients,
+     [](FlagText value, Group::Options& options) {
+       return SetFlag(options.server.open_clients, value == "on");
      }},
     {"--no-operators", "", kHelpOfNoOperators, kHelpOfNoOperators,
      [](FlagText value, Group::Options& options) {

@@ -11,19 +11,37 @@ namespace clusterkit {
 FramedConnections::FramedConnections(const ServerOptions& options, Ports ports)
     : options_(options), ports_(std::move(ports)) {}
 
+// Whoever dials an address of their own machine comes from that address.
+bool FramedConnections::IsLocal(LinkId link, const std::string& peer_host) const {
+  return IsLoopback(peer_host) ||
+         (!peer_host.empty() && peer_host == ports_.transport->LocalHost(link));
+}
+
+absl::Status FramedConnections::CheckClient(LinkId link, const std::string& peer_host) const {
+  const bool open = options_.open_clients || ports_.bus_is_open();
+  if (options_.client_security != nullptr || open || IsLocal(link, peer_host))
+    return absl::OkStatus();
+  return absl::PermissionDeniedError(
+      "this node takes clients from its own machine only: give it TLS for clients "
+      "(ServerOptions::client_security), or pass --open-clients where no stranger reaches it");
+}
+
 absl::Status FramedConnections::CheckOperator(LinkId link, const std::string& peer_host) const {
   if (!options_.serve_operators) {
     return absl::PermissionDeniedError(
         "this node takes no operators: start it without --no-operators");
   }
-  // An operator reads all data, so an open bus must not lead past the clients' TLS.
-  const bool open = ports_.bus_is_open() && options_.client_security == nullptr;
-  if (options_.security != nullptr || open || IsLoopback(peer_host)) return absl::OkStatus();
-  // Whoever dials an address of their own machine comes from that address.
-  if (!peer_host.empty() && peer_host == ports_.transport->LocalHost(link)) return absl::OkStatus();
+  if (options_.security != nullptr) return absl::OkStatus();
+  // An operator reads all data, so no address may lead past the clients' TLS.
+  if (options_.client_security != nullptr) {
+    return absl::PermissionDeniedError(
+        "this node asks clients for a certificate, so operators need one too: give all nodes TLS "
+        "(ServerOptions::security, or CLUSTER_PEM), and the same file to the tool");
+  }
+  if (ports_.bus_is_open() || IsLocal(link, peer_host)) return absl::OkStatus();
   return absl::PermissionDeniedError(
       "this node takes operators from its own machine only: run the tool there, use TLS on all "
-      "nodes, or open the bus (--open-bus) where no stranger reaches it and clients need no TLS");
+      "nodes, or open the bus (--open-bus) where no stranger reaches it");
 }
 
 absl::StatusOr<SecureChannels*> FramedConnections::Admit(LinkId link,
@@ -35,7 +53,8 @@ absl::StatusOr<SecureChannels*> FramedConnections::Admit(LinkId link,
   }
   const bool operates = preface.role == StreamRole::kOperator;
   SecureChannels* const security = operates ? options_.security : options_.client_security;
-  if (operates) CLUSTERKIT_RETURN_IF_ERROR(CheckOperator(link, peer_host));
+  CLUSTERKIT_RETURN_IF_ERROR(operates ? CheckOperator(link, peer_host)
+                                      : CheckClient(link, peer_host));
   if (!handlers_.contains(preface.role)) {
     return absl::FailedPreconditionError(
         operates ? "this server takes no operators"

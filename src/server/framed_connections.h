@@ -46,6 +46,9 @@ class FramedConnections final : public FramedPort {
   void Close(LinkId link) override;
 
   // --- For the owner of the port ---------------------------------------------------------------
+  // PermissionDenied unless the peer may read and write. With ServerOptions::client_security it has
+  // yet to prove who it is.
+  absl::Status CheckClient(LinkId link, const std::string& peer_host) const;
   // PermissionDenied unless the peer may operate the cluster. With ServerOptions::security it has
   // yet to prove who it is.
   absl::Status CheckOperator(LinkId link, const std::string& peer_host) const;
@@ -75,6 +78,7 @@ class FramedConnections final : public FramedPort {
     bool heard = false;  // Bytes have come since the last tick.
   };
 
+  bool IsLocal(LinkId link, const std::string& peer_host) const;
   // Null: the role goes on in the clear.
   absl::StatusOr<SecureChannels*> Admit(LinkId link, const FramedStream::Preface& preface,
                                         const std::string& peer_host) const;

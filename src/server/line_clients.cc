@@ -5,9 +5,13 @@
 #include <algorithm>
 #include <vector>
 
+#include "absl/strings/match.h"
 #include "absl/strings/str_cat.h"
+#include "absl/strings/str_split.h"
 #include "base/guarded.h"
+#include "base/loopback.h"
 #include "base/status_macros.h"
+#include "base/strings.h"
 #include "clusterkit/printable.h"
 #include "server/serving_thread.h"
 
@@ -22,6 +26,17 @@ Instant NowOf(uv_loop_t* loop) { return Instant{absl::Milliseconds(uv_now(loop))
 size_t MostOpenFiles() {
   rlimit files{};
   return getrlimit(RLIMIT_NOFILE, &files) == 0 ? files.rlim_cur : SIZE_MAX;
+}
+
+// Any web page can make a browser send lines of the page's choice, but only behind a request line
+// of HTTP or within a handshake of TLS. A line that is too long is not `whole`.
+bool IsFromBrowser(std::string_view first_line, bool whole) {
+  if (first_line.starts_with("\x16\x03")) return true;
+  const std::vector<absl::string_view> words =
+      absl::StrSplit(Av(first_line), absl::MaxSplits(' ', 2));
+  const bool has_target = words.size() > 1 && (absl::StartsWith(words[1], "/") || words[1] == "*" ||
+                                               absl::StartsWith(words[1], "http://"));
+  return has_target && (!whole || (words.size() == 3 && absl::StartsWith(words[2], "HTTP/")));
 }
 
 std::string ToLine(Outcome outcome) {
@@ -73,7 +88,7 @@ LinkId LineClients::OnAccept(const std::string& peer_host) {
   const LinkId link{next_link_++};
   if (clients_.size() + framed_.size() < std::min(options_->max_clients, MostOpenFiles() / 2)) {
     clients_.emplace(link, Client(peer_host, options_->node.max_frame_bytes));
-    if (options_->client_security != nullptr)
+    if (options_->client_security != nullptr || !IsLoopback(peer_host))
       prefaces_due_.emplace_back(NowOf(loop_) + options_->node.HandshakeTimeout(), link);
     return link;
   }
@@ -100,12 +115,17 @@ void LineClients::OnFrame(LinkId link, std::string_view bytes) {
 
 void LineClients::BeginLines(LinkId link, Client& client) {
   client.decided = true;
-  if (options_->client_security != nullptr) {
-    Forget(link);
-    return framed_.Dismiss(link, "REFUSED this server takes framed clients with TLS only\n");
-  }
+  if (options_->client_security != nullptr)
+    return Dismiss(link, "this server takes framed clients with TLS only");
+  if (const absl::Status admitted = framed_.CheckClient(link, client.peer_host); !admitted.ok())
+    return Dismiss(link, admitted.message());
   if (!handler_ && operator_handlers_.empty()) return HangUp(link);
   Serve(link);
+}
+
+void LineClients::Dismiss(LinkId link, absl::string_view why) {
+  Forget(link);
+  framed_.Dismiss(link, absl::StrCat("REFUSED ", why, "\n"));
 }
 
 uint64_t LineClients::Expect(Client& client) {
@@ -122,6 +142,9 @@ void LineClients::Serve(LinkId link) {
     }
     if (client->skipping) client->skipping = !client->input.SkipLine();
     const absl::StatusOr<std::optional<std::string_view>> next = client->input.Next();
+    if (client->sent == 0 && client->answers.empty() &&
+        IsFromBrowser(next.ok() ? next->value_or("") : client->input.rest(), next.ok()))
+      return Dismiss(link, "this port speaks neither HTTP nor HTTPS: see --http-port");
     if (!next.ok()) {
       client->skipping = true;
       Reply(link, Expect(*client),
@@ -248,7 +271,10 @@ void LineClients::Tick() {
   while (!prefaces_due_.empty() && prefaces_due_.front().first <= NowOf(loop_)) {
     const LinkId link = prefaces_due_.front().second;
     prefaces_due_.pop_front();
-    if (Find(link) != nullptr) HangUp(link);
+    const Client* client = Find(link);
+    if (client != nullptr && (options_->client_security != nullptr ||
+                              !framed_.CheckClient(link, client->peer_host).ok()))
+      HangUp(link);
   }
   for (const LinkId link : std::vector<LinkId>(ended_.begin(), ended_.end())) CloseIfDone(link);
 }

@@ -69,6 +69,8 @@ class LineClients : public Transport::Handler {
   Client* Find(LinkId link);
   // Goes on with lines, if this server takes any.
   void BeginLines(LinkId link, Client& client);
+  // Answers with a refusal, and closes the connection.
+  void Dismiss(LinkId link, absl::string_view why);
   // Hands the lines that have arrived to the handler, as far as the client has room for answers.
   void Serve(LinkId link);
   void Handle(LinkId link, uint64_t number, std::string_view line);
@@ -94,7 +96,7 @@ class LineClients : public Transport::Handler {
   uint64_t next_link_ = 1;
   std::map<LinkId, Client> clients_;
   std::set<LinkId> ended_;
-  // Where all clients need TLS: when each new connection must have sent its preface. Ascending.
+  // When each new connection must have sent its preface, unless it may send lines. Ascending.
   std::deque<std::pair<Instant, LinkId>> prefaces_due_;
   uv_loop_t* const loop_;
   RepeatFilter said_;

@@ -4,7 +4,6 @@
 #include <openssl/err.h>
 #include <openssl/ssl.h>
 
-#include <cstdio>
 #include <cstdlib>
 #include <memory>
 #include <string>
@@ -61,16 +60,8 @@ absl::StatusOr<Security> FromEnvironment() {
   Security security;
   CLUSTERKIT_ASSIGN_OR_RETURN(security.nodes, LoadNamedBy("CLUSTER_PEM"));
   CLUSTERKIT_ASSIGN_OR_RETURN(security.clients, LoadNamedBy("CLIENT_PEM"));
-  if (!security.nodes) return security;
   const char* for_clients = std::getenv("CLIENT_PEM");
-  if (for_clients == nullptr) {
-    // Whoever has set one variable may believe that the node is closed.
-    std::fputs(
-        "CLIENT_PEM is not set, so whoever reaches this node may read and write any data that it "
-        "serves; CLUSTER_PEM guards only nodes and operators\n",
-        stderr);
-    return security;
-  }
+  if (!security.nodes || for_clients == nullptr) return security;
   CLUSTERKIT_ASSIGN_OR_RETURN(const bool admitted, AdmitsHolderOf(*security.nodes, for_clients));
   if (admitted) {
     return absl::InvalidArgumentError(

@@ -148,12 +148,53 @@ TEST_CASE("An operator on another machine needs an open bus or a certificate") {
   options.serve_clients = true;
   const EchoPort closed(options, "192.0.2.1");
   CHECK(Says(closed.Try(StreamRole::kOperator), absl::StatusCode::kPermissionDenied, "--open-bus"));
-  CHECK(closed.Try(StreamRole::kClient) == absl::OkStatus());
+  options.open_clients = true;
+  CHECK(absl::IsPermissionDenied(EchoPort(options, "192.0.2.1").Try(StreamRole::kOperator)));
   options.node.open_bus = true;
   CHECK(EchoPort(options, "192.0.2.1").Try(StreamRole::kOperator) == absl::OkStatus());
   options.serve_operators = false;
   CHECK(Says(EchoPort(options).Try(StreamRole::kOperator), absl::StatusCode::kPermissionDenied,
              "--no-operators"));
+}
+
+TEST_CASE("A client on another machine is refused unless the port was opened") {
+  ServerOptions options;
+  options.serve_clients = true;
+  options.node.node_timeout = absl::Seconds(2);
+  const EchoPort closed(options, "192.0.2.1");
+  CHECK(
+      Says(closed.Try(StreamRole::kClient), absl::StatusCode::kPermissionDenied, "--open-clients"));
+  CHECK_THAT(closed.Say("a\n").Receive(1000),
+             Catch::StartsWith("REFUSED ") && Catch::Contains("--open-clients"));
+  CHECK(closed.Say("").Receive(1).empty());  // A silent one does not keep its connection.
+
+  (GENERATE(false, true) ? options.open_clients : options.node.open_bus) = true;
+  const EchoPort open(options, "192.0.2.1");
+  CHECK(open.Try(StreamRole::kClient) == absl::OkStatus());
+  CHECK(open.Say("a\n").Receive(2) == "a\n");
+}
+
+TEST_CASE("No line of a browser's request is executed") {
+  ServerOptions options;
+  options.node.max_frame_bytes = 64 << 10;
+  const EchoPort server(options);
+  for (const std::string& first :
+       {"POST / HTTP/1.1"s, "SET /a HTTP/1.1"s, "OPTIONS * HTTP/1.0"s, "\x16\x03\x01"s,
+        "POST /" + std::string(70'000, 'a') + " HTTP/1.1"}) {
+    CHECK(server.Say(first + "\r\nHost: a\r\n\r\nLEAVE\n").Receive(1000) ==
+          "REFUSED this port speaks neither HTTP nor HTTPS: see --http-port\n");
+  }
+  for (const std::string& lines : {"SET version HTTP/1.1\n"s, "GET /a\n"s, "a\nGET / HTTP/1.1\n"s})
+    CHECK(server.Say(lines).Receive(lines.size()) == lines);
+}
+
+TEST_CASE("Where clients need TLS, the node's own machine makes no operator") {
+  Pki pki;
+  const auto for_clients = pki.End("node");
+  ServerOptions options;
+  options.client_security = for_clients.get();
+  CHECK(Says(EchoPort(options).Try(StreamRole::kOperator), absl::StatusCode::kPermissionDenied,
+             "CLUSTER_PEM"));
 }
 
 TEST_CASE("Where clients need TLS, a stranger neither operates nor keeps a connection") {

@@ -79,6 +79,16 @@ class GrpcService(unittest.TestCase):
         context.load_cert_chain(f"{directory}/clients.pem")
         self.assertTrue(greeting())
 
+    def test_a_port_that_strangers_could_use_is_refused(self):
+        directory = self.enterContext(tempfile.TemporaryDirectory(prefix="clusterkit-grpc-"))
+        api, port = kvtools.free_ports(2)
+        for host in "0.0.0.0", "[::]":
+            ended = subprocess.run(
+                [BIN / "grpc_service", f"{host}:{api}", str(port), f"--seeds={port}"],
+                cwd=directory, capture_output=True, text=True, timeout=20)
+            self.assertEqual(ended.returncode, 1)
+            self.assertIn("--open-clients", ended.stderr)
+
     def test_a_revocation_list_that_grpc_would_ignore_is_refused(self):
         directory = Path(self.enterContext(tempfile.TemporaryDirectory(prefix="clusterkit-grpc-")))
         make_file_for_clients(directory)

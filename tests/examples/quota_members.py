@@ -15,12 +15,12 @@ from typing import Optional
 from programs import kvtools
 
 
-def call(port: int, path: str, body: Optional[str] = None) -> tuple[int, str]:
+def call(port: int, path: str, body: Optional[str] = None, **headers: str) -> tuple[int, str]:
     """The status and the text of the answer. The status is 0 if there was none."""
     connection = http.client.HTTPConnection("127.0.0.1", port, timeout=30)
     try:
         connection.request("GET" if body is None else "POST", path, body,
-                           {"Content-Type": "application/x-www-form-urlencoded"})
+                           {"Content-Type": "application/x-www-form-urlencoded", **headers})
         answer = connection.getresponse()
         return answer.status, answer.read().decode(errors="replace").strip()
     except (OSError, http.client.HTTPException) as error:

@@ -96,15 +96,11 @@ class Certificates(AccessTest):
         port = self.alone("sharded_counter", CLUSTER_PEM=self.cluster,
                           CLIENT_PEM=self.trusting(self.clients, self.cluster))
         self.wait_ok(port, 1, f"--pem={self.cluster}")
-        self.programs[port].kill()
-        self.assertNotIn("CLIENT_PEM is not set", "".join(self.programs[port].printed()))
 
-    def test_each_server_warns_if_only_its_nodes_are_guarded(self):
-        for program in SERVERS:
-            with self.subTest(program):
-                node = self.programs[self.alone(program, CLUSTER_PEM=self.cluster)]
-                node.wait_for("CLIENT_PEM is not set")
-                node.kill()
+    def test_a_certificate_for_clients_alone_admits_no_operator(self):
+        port = self.alone("sharded_counter", CLIENT_PEM=self.clients)
+        wait_until(lambda: ask(port, "x"), 60, "the node listens")
+        self.expect(3, "operators need one too", port, "backup", self.directory / "backup")
 
     def test_the_warning_names_steps_between_which_no_node_refuses_another(self):
         old, new = self.cluster, str(make_certificate(self.directory / "new.pem", "cluster"))
@@ -144,7 +140,8 @@ class OperatorsLines(AccessTest):
         self.addCleanup(network.way_back())
         host, = net.hosts
         network.enter(net.places[0])
-        node = self.start("sharded_rocksdb", f"{host}:7000", f"--seeds={host}:7000")
+        node = self.start("sharded_rocksdb", f"{host}:7000", f"--seeds={host}:7000",
+                          "--open-clients")
         self.expect(0, "has begun", f"{host}:7000", "bootstrap")
         wait_until(lambda: ask(7000, "SET a b", host) == "OK", 60, "the node serves")
         self.expect(0, "", f"{host}:7000", "pause")
@@ -153,6 +150,24 @@ class OperatorsLines(AccessTest):
         network.enter(net.hub)
         self.assert_refuses(7000, "its own machine only", host)
         self.expect(3, "its own machine only", f"{host}:7000", "resume")
+
+    def test_without_tls_for_clients_each_server_serves_only_its_own_machine(self):
+        try:
+            net = self.enterContext(network.Network(1))
+        except network.Unavailable as reason:
+            self.skipTest(str(reason))
+        self.addCleanup(network.way_back())
+        host, = net.hosts
+        for port, program in enumerate(SERVERS, 7000):
+            with self.subTest(program), mock.patch.dict(os.environ, CLUSTER_PEM=self.cluster):
+                network.enter(net.places[0])
+                node = self.start(program, f"{host}:{port}", f"--seeds={host}:{port}")
+                network.enter(net.hub)
+                wait_until(lambda: ask(port, "GET a", host), 60, "the node listens")
+                self.assertRegex(ask(port, "GET a", host), "^REFUSED .*--open-clients")
+                with self.assertRaisesRegex(clusterkit.Error, "PERMISSION_DENIED.*--open-clients"):
+                    clusterkit.Client([f"{host}:{port}"], connect_timeout=60)
+                node.kill()
 
 
 class Values(AccessTest):

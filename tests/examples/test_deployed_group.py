@@ -270,8 +270,11 @@ class DeployedGroup(OperatedTest):
             self.assertEqual(process.wait(30), 0)
             starts[number]()
             settle("a restarted member gets slots")
-            self.assertEqual(ask(self.hosts[number], 8000, "/take?tenant=acme", "POST"),
-                             (200, f"{number + 1}\n"))
+            request = self.hosts[number], 8000, "/take?tenant=acme", "POST"
+            self.assertEqual(ask(*request)[0], 403)
+            network.enter(self.net.places[number])
+            self.assertEqual(ask(*request), (200, f"{number + 1}\n"))
+            network.enter(self.net.hub)
 
 
 if __name__ == "__main__":

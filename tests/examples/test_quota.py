@@ -50,6 +50,7 @@ class Quota(ExampleTest):
                          [(200, "2"), (200, "4"), (200, "6")])
         for member in members:
             self.assertEqual(call(member.api, "/take?tenant=" + "x" * 5000, "")[0], 400)
+            self.assertEqual(call(member.api, "/take", "tenant=acme", Origin="null")[0], 403)
             self.assertEqual(member.take("x" * 201), (400, "a tenant has 1 to 200 bytes"))
             for tenant, amount in ("", 1), ("a\0b", 1), (b"\xff", 1), ("acme", -1), ("acme", 2**32):
                 self.assertEqual(member.take(tenant, amount)[0], 400)

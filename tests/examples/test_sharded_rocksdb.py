@@ -220,7 +220,7 @@ class OnSixMachines(StoreTest):
 class OnSixMachinesWithTls(OnSixMachines):
     """A line of text shows no certificate, so the same lines move no slot here."""
 
-    flags: List[str] = []
+    flags = ["--open-clients"]
     variables = {"CLUSTER_PEM": "all.pem"}
 
     def finish_moves(self, rng: random.Random, at_first: List[int]) -> None:

@@ -80,6 +80,7 @@ TEST_CASE("Switches take a value, and a host to listen at is written as in an ad
     return *options;
   };
   CHECK(read("--open-bus=true").node.open_bus);
+  CHECK(read("--open-clients").open_clients);
   CHECK_FALSE(read("--open-bus=0").node.open_bus);
   CHECK_FALSE(read("--no-operators=on").serve_operators);
   CHECK_FALSE(read("--no-crash-evidence").node.crash_evidence);

@@ -49,7 +49,7 @@ struct ServerOptions {
   //           [--listen=HOST] [--hostname=NAME] [--http-port=PORT] [--copies-port=PORT]
   //           [--log-level=LEVEL] [--node-timeout=TIME] [--quick-detection=on|off]
   //           [--replace-after=TIME] [--slow-after=TIME] [--reads=auto|confirmed|lease]
-  //           [--primary-zones=NAMES] [--min-zones=1|2]
+  //           [--primary-zones=NAMES] [--min-zones=1|2] [--open-clients]
   //           [--open-bus] [--no-operators] [--no-crash-evidence] [--no-record]
   // --help explains each flag. The first ADDRESS is this node's own. An address is HOST:PORT, or
   // just a PORT of 127.0.0.1. If the node's own address is a loopback address, `node` starts from
@@ -134,9 +134,9 @@ struct ServerOptions {
   // Whether clusterkit::Client may call this server. Its records and queries reach the state
   // machine as they are, and pass no Server::Handler. So the state machine must check them.
   bool serve_clients = false;
-  // TLS for those clients; lines of text are then refused. For operators `security` decides, which
+  // TLS for those clients; lines of text are then refused. Operators then need `security`, which
   // must be another object and refuse the clients' certificates: see docs/security.md. Outlives the
-  // server; null: no TLS.
+  // server. Null: no TLS, and `open_clients` tells who is admitted.
   SecureChannels* client_security = nullptr;
   // Whether clusterkit-ctl and Server::OnOperatorRequest are served at the client port. Turn it off
   // if clients come through a proxy on this machine, or if only a firewall keeps them from an open
@@ -157,6 +157,9 @@ struct ServerOptions {
   // FromCommandLine() notes its own choice of Options::node_timeout here. While `node` has that
   // value, the program counts as having chosen none, and a Group takes its own default.
   std::optional<absl::Duration> default_node_timeout = std::nullopt;
+  // Without `client_security`, clients and lines of text are admitted from this machine only.
+  // True: whoever reaches `port` may read and write all data. Options::open_bus implies it.
+  bool open_clients = false;
   // Reads that wait (CallOptions::until_not), of all clients together, and the bytes of their
   // queries and answers. One connection may have half of each, rounded up. More are refused.
   size_t max_waiters = 100000;
@@ -194,6 +197,7 @@ class Server {
   //   UNKNOWN reason      perhaps it was done; also if the handler throws
   // A client may end its side of the connection, and still gets its answers. While 1,000 of its
   // requests wait, no more are read. A line longer than Options::max_frame_bytes is refused.
+  // A connection that begins as one of HTTP or TLS is closed, because a web page can open such.
   using Handler = std::function<void(std::string_view line, Service::Done reply)>;
   void OnRequest(Handler handler);
   // For lines that change the cluster. Those whose first word is `word` go to this handler instead,

@@ -26,8 +26,7 @@ struct Security {
 };
 
 // Loads the files that the two variables name. Each file holds a certificate, its private key, and
-// the certificates to trust. If only CLUSTER_PEM is set, the function warns on standard error that
-// clients are not authenticated. No other thread may change the environment during the call.
+// the certificates to trust. No other thread may change the environment during the call.
 //
 // Returns the errors of Channels::Load, prefixed with the name of the variable. Also returns
 // InvalidArgument if a variable is set but empty, or if the nodes' file trusts the clients'
