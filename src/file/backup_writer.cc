@@ -15,6 +15,7 @@
 #include "clusterkit/file/backup.h"
 #include "file/backup_format.h"
 #include "file/files.h"
+#include "os/private_files.h"
 #include "os/standard_files.h"
 
 namespace clusterkit {
@@ -87,6 +88,7 @@ absl::StatusOr<std::unique_ptr<BackupWriter>> BackupWriter::Create(const std::st
   impl->made_folder = mkdir(folder.c_str(), S_IRWXU) == 0;
   if (!impl->made_folder && errno != EEXIST) return file::ErrnoStatus("create", folder, errno);
   CLUSTERKIT_ASSIGN_OR_RETURN(impl->data, file::LockFile(impl->Part()));
+  os::Narrow(impl->Part());  // An earlier attempt may have left it.
   std::unique_ptr<BackupWriter> writer(new BackupWriter(std::move(impl)));
   for (const char* name : {file::kBackupIndex, file::kBackupData}) {
     if (access((folder + name).c_str(), F_OK) != 0) continue;

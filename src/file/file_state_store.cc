@@ -11,6 +11,7 @@
 #include "file/files.h"
 #include "file/nodes_conf_edits.h"
 #include "file/nodes_conf_text.h"
+#include "os/private_files.h"
 #include "os/standard_files.h"
 
 namespace clusterkit {
@@ -183,6 +184,9 @@ absl::StatusOr<std::unique_ptr<FileStateStore>> FileStateStore::Open(std::string
   path = file::FollowLinks(file::AbsolutePath(path));
   CLUSTERKIT_ASSIGN_OR_RETURN(file::Descriptor lock, file::LockFile(path + ".lock"));
   CLUSTERKIT_ASSIGN_OR_RETURN(file::Descriptor file_lock, file::LockIfThere(path));
+  // The state holds a group's configuration, and whoever can open the lock can hold it.
+  for (const char* ending : {"", ".lock", ".synced", ".tmp", ".unfinished"})
+    os::Narrow(path + ending);
   return std::unique_ptr<FileStateStore>(new FileStateStore(std::make_shared<Impl>(
       std::move(path), std::move(runner), std::move(lock), std::move(file_lock))));
 }

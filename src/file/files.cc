@@ -17,12 +17,13 @@
 #include "absl/strings/str_cat.h"
 #include "base/status_macros.h"
 #include "base/strings.h"
+#include "os/private_files.h"
 #include "os/shortage.h"
 
 namespace clusterkit::file {
 namespace {
 
-constexpr mode_t kMode = 0644;
+constexpr mode_t kMode = os::kPrivateFile;
 
 template <typename Call>
 auto Retry(Call call) {
@@ -50,7 +51,7 @@ absl::StatusOr<Descriptor> WriteNewFile(const std::string& path, const std::stri
   if (struct stat old = {}; stat(like.c_str(), &old) == 0 && S_ISREG(old.st_mode)) {
     // Neither is worth a failed save.
     std::ignore = fchown(file.get(), old.st_uid, old.st_gid);
-    std::ignore = fchmod(file.get(), old.st_mode & ACCESSPERMS);
+    std::ignore = fchmod(file.get(), os::Narrowed(old.st_mode & ACCESSPERMS));
   }
   CLUSTERKIT_RETURN_IF_ERROR(WriteAll(file.get(), content, path));
   if (flush && Retry([&] { return fsync(file.get()); }) != 0) {

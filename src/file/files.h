@@ -58,8 +58,8 @@ absl::Status Flush(const std::string& path);
 
 // Both replace a file as a whole: whoever reads it meanwhile finds the old content or the new one.
 // The caller is the only one who replaces this file; what a crash left of <path>.tmp is
-// overwritten. The new file gets the mode and, if allowed, the owner of the old one. It is locked
-// before it has the name, and `lock` holds that lock from then on.
+// overwritten. The new file gets the narrowed mode (see os::Narrowed) and, if allowed, the owner of
+// the old one. It is locked before it has the name, and `lock` holds that lock from then on.
 //
 // A file that is a mount point, as in a container, cannot be replaced: see OverwriteDurably.
 

@@ -184,6 +184,23 @@ TEST_CASE("a file of a newer format is refused as such, whatever its lines are")
   CHECK(f.Refuses("a new kind of line\n" + f.With("format 2", "format 3"), "of a newer release"));
 }
 
+TEST_CASE("state files are closed to other users, unless only a group was admitted") {
+  const Fixture f;
+  const auto check = [&](fs::perms mode) {
+    for (const auto& file : fs::directory_iterator(f.dir.path()))
+      CHECK(file.status().permissions() == mode);
+  };
+  check(fs::perms(0600));
+  for (const auto& [found, left] : {std::pair(0644, 0600), std::pair(0640, 0640)}) {
+    for (const auto& file : fs::directory_iterator(f.dir.path()))
+      fs::permissions(file, fs::perms(found));
+    const auto store = FileStateStore::Open(f.path);
+    check(fs::perms(left));
+    f.Save(**store);
+    check(fs::perms(left));
+  }
+}
+
 TEST_CASE("a symbolic link stays, and its target is saved, locked and keeps its mode") {
   const Fixture f;
   fs::create_directory(f.dir.File("container"));
