@@ -13,12 +13,14 @@ clusterkit_library(rocksdb
     pending_keys.cc
     reclaimer.cc
     recovery_env.cc
+    safe_options.cc
     salvage.cc
     shared_threads.cc
     slot_cursor.cc
     store.cc
     stores.cc
     synced_lengths.cc
+    text_log.cc
     unsynced_writes.cc
     wal_entries.cc
     writer.cc

@@ -68,18 +68,25 @@ absl::StatusOr<std::string> SetAside(const std::string& path) {
                                           ".damaged-* already: check the disk, and delete them"));
 }
 
-std::vector<std::string> UnsalvagedFolders(const std::string& path) {
+std::vector<std::string> SetAsideFolders(const std::string& path) {
   std::vector<std::string> folders;
   std::error_code error;
   for (int number = 1; number <= kMostDamagedFolders; ++number) {
     for (const std::string& folder : {Beside(path, number), Inside(path, number)}) {
-      if (!fs::is_directory(folder, error)) continue;
-      if (fs::exists(folder + kSalvageReceipt, error) &&
-          !fs::exists(folder + kSalvageRequest, error))
-        continue;
-      const fs::path whole = fs::canonical(folder, error);
-      folders.push_back(error ? folder : whole.string());
+      if (fs::is_directory(folder, error)) folders.push_back(folder);
     }
+  }
+  return folders;
+}
+
+std::vector<std::string> UnsalvagedFolders(const std::string& path) {
+  std::vector<std::string> folders;
+  std::error_code error;
+  for (const std::string& folder : SetAsideFolders(path)) {
+    if (fs::exists(folder + kSalvageReceipt, error) && !fs::exists(folder + kSalvageRequest, error))
+      continue;
+    const fs::path whole = fs::canonical(folder, error);
+    folders.push_back(error ? folder : whole.string());
   }
   return folders;
 }

@@ -20,7 +20,9 @@ absl::StatusOr<std::string> SetAside(const std::string& path);
 // Whether a process has ended amid SetAside. The database must not be opened before another call.
 bool IsPartlySetAside(const std::string& path);
 
-// The absolute paths of those that were set aside from `path`, and have not been salvaged since.
+// The folders that were set aside from `path`.
+std::vector<std::string> SetAsideFolders(const std::string& path);
+// The absolute paths of those that have not been salvaged since.
 std::vector<std::string> UnsalvagedFolders(const std::string& path);
 
 }  // namespace clusterkit::rocks

@@ -1,7 +1,6 @@
 #include "rocksdb/folder.h"
 
 #include <rocksdb/cache.h>
-#include <rocksdb/comparator.h>
 #include <rocksdb/filter_policy.h>
 #include <rocksdb/listener.h>
 #include <rocksdb/table.h>
@@ -22,12 +21,15 @@
 
 #include "absl/strings/match.h"
 #include "absl/strings/str_cat.h"
+#include "absl/strings/str_join.h"
 #include "base/guarded.h"
 #include "base/status_macros.h"
 #include "os/origin.h"
+#include "os/private_files.h"
 #include "os/shortage.h"
 #include "os/standard_files.h"
 #include "rocksdb/damaged_folders.h"
+#include "rocksdb/safe_options.h"
 #include "rocksdb/shared_threads.h"
 #include "rocksdb/synced_lengths.h"
 #include "rocksdb/unsynced_writes.h"
@@ -38,14 +40,11 @@ namespace {
 namespace fs = std::filesystem;
 
 constexpr char kDamageNote[] = "/DAMAGED";
-constexpr auto kRecoveryMode = ::rocksdb::WALRecoveryMode::kTolerateCorruptedTailRecords;
 
 ::rocksdb::Options UsualOptions() {
   ::rocksdb::Options options;
   options.create_if_missing = true;
-  // The default stops at damage in the middle of the log, and opens without the later writes.
-  options.wal_recovery_mode = kRecoveryMode;
-  options.track_and_verify_wals_in_manifest = true;
+  SetSafeties(options, /*sync=*/false);
   // A restart replays the memtables, so small ones keep it short.
   options.write_buffer_size = size_t{16} << 20;
   options.max_write_buffer_number = 4;
@@ -101,16 +100,6 @@ absl::Status ToStatus(const ::rocksdb::Status& status, const std::string& path) 
   return absl::UnavailableError(text + os::WayOut(crowded ? EMFILE : 0));
 }
 
-// RecoveryEnv hides a torn end only once, so each start must flush what it has recovered. Without
-// syncs it also has to read the sequence numbers in the logs, and a write must outlast the process.
-void KeepLogsRecoverable(::rocksdb::Options& options, bool sync) {
-  options.avoid_flush_during_recovery = false;
-  if (sync) return;
-  options.wal_compression = ::rocksdb::kNoCompression;
-  options.recycle_log_file_num = 0;
-  options.manual_wal_flush = false;
-}
-
 bool KeepsLogsElsewhere(const ::rocksdb::Options& rocks, const std::string& path) {
   std::error_code unknown;
   return !rocks.wal_dir.empty() && !fs::equivalent(rocks.wal_dir, path, unknown);
@@ -124,10 +113,28 @@ bool KeepsFilesElsewhere(const RocksOptions& options) {
          !rocks.cf_paths.empty();
 }
 
-RecoveryEnv::Logs HowToReadLogs(const ::rocksdb::Options& options, UnsyncedWrites unsynced) {
-  if (unsynced != UnsyncedWrites::kNone) return RecoveryEnv::Logs::kPrefix;
-  return options.wal_recovery_mode == kRecoveryMode ? RecoveryEnv::Logs::kSynced
-                                                    : RecoveryEnv::Logs::kUntouched;
+// RocksDB would create these folders for everybody. One that exists may be shared with others.
+void CreatePrivateFolders(const ::rocksdb::Options& rocks, const std::string& path) {
+  std::vector<std::string> folders = {path, rocks.wal_dir, rocks.db_log_dir};
+  for (const auto* paths : {&rocks.db_paths, &rocks.cf_paths}) {
+    for (const ::rocksdb::DbPath& tables : *paths) folders.push_back(tables.path);
+  }
+  for (const std::string& folder : folders) {
+    if (!folder.empty() && rocks.env->FileExists(folder).IsNotFound() &&
+        rocks.env->CreateDirIfMissing(folder).ok())
+      os::Narrow(folder);
+  }
+}
+
+// Call it only when the folder has proved to be a store's.
+void NarrowWithFiles(const std::string& folder) {
+  os::Narrow(folder);
+  std::error_code error;
+  for (fs::directory_iterator file(folder, error), end; !error && file != end;
+       file.increment(error)) {
+    if (std::error_code gone; fs::is_regular_file(file->symlink_status(gone)))
+      os::Narrow(file->path());
+  }
 }
 
 // Otherwise a family could be made or dropped although the call fails. RocksDB 11 has no choice.
@@ -245,9 +252,12 @@ absl::StatusOr<std::shared_ptr<Folder>> Folder::OpenOnce(const RocksOptions& opt
   ::rocksdb::Options& rocks = folder->options_;
   ConfigureTables(rocks, options.cache_bytes);
   if (options.configure) options.configure(rocks);
-  if (rocks.comparator != ::rocksdb::BytewiseComparator() || rocks.prefix_extractor != nullptr) {
-    return absl::InvalidArgumentError(
-        "RocksOptions::configure must keep the bytewise comparator, and set no prefix extractor");
+  CLUSTERKIT_RETURN_IF_ERROR(CheckDataOptions(rocks));
+  if (const auto ignored = SetSafeties(rocks, options.sync);
+      !ignored.empty() && options.on_notice) {
+    options.on_notice(absl::InvalidArgumentError(
+        absl::StrCat("the store ignores these options of RocksOptions::configure, because they ",
+                     "would endanger its data: ", absl::StrJoin(ignored, ", "))));
   }
   // With one family RocksDB ignores max_total_wal_size, and only full memtables bound its log.
   if (use == Use::kManyStores && rocks.wal_filter == nullptr)
@@ -256,7 +266,7 @@ absl::StatusOr<std::shared_ptr<Folder>> Folder::OpenOnce(const RocksOptions& opt
   // It comes first, so that the program's listeners hear of no recovery that does not begin.
   rocks.listeners.insert(rocks.listeners.begin(), std::make_shared<NoResumeAfterFailedWrite>());
   IgnoreErrorsOfOptionsFile(rocks);
-  KeepLogsRecoverable(rocks, options.sync);
+  CreatePrivateFolders(rocks, options.path);
   ::rocksdb::Env& env = *rocks.env;
   // The note must not outlast its log by an operator's doing, or that log would count as lost.
   if (KeepsLogsElsewhere(rocks, options.path) ||
@@ -267,8 +277,9 @@ absl::StatusOr<std::shared_ptr<Folder>> Folder::OpenOnce(const RocksOptions& opt
   RecoveryEnv::OnSpoilt on_spoilt;
   if (unsynced == UnsyncedWrites::kCached)
     on_spoilt = [&env, path = options.path] { return VoidUnsyncedWrites(env, path); };
-  folder->env_ =
-      std::make_unique<RecoveryEnv>(&env, HowToReadLogs(rocks, unsynced), std::move(on_spoilt));
+  const auto logs =
+      unsynced == UnsyncedWrites::kNone ? RecoveryEnv::Logs::kSynced : RecoveryEnv::Logs::kPrefix;
+  folder->env_ = std::make_unique<RecoveryEnv>(&env, logs, std::move(on_spoilt));
   rocks.env = folder->env_.get();
   CLUSTERKIT_ASSIGN_OR_RETURN(const std::vector<std::string> families,
                               ListFamilies(rocks, options.path));
@@ -316,6 +327,8 @@ absl::StatusOr<std::shared_ptr<Folder>> Folder::OpenOnce(const RocksOptions& opt
   if (UsesIntentLog(options, use, *folder))
     CLUSTERKIT_RETURN_IF_ERROR(Guarded([&] { return folder->writer_.UseIntentLog(); }));
   folder->env_->NoteSyncedLog();  // Writers then only overwrite the note, and never wait for it.
+  NarrowWithFiles(options.path);
+  for (const std::string& aside : SetAsideFolders(options.path)) NarrowWithFiles(aside);
   folder->in_use_ = true;
   return folder;
 }

@@ -32,15 +32,20 @@ size_t FragmentBytes(std::string_view rest) {
 }
 
 // The bits in which the fragment's checksum is wrong. Empty: the fragment does not fit.
-std::optional<uint32_t> ChecksumError(std::string_view rest) {
+std::optional<uint32_t> ChecksumError(std::string_view rest, size_t more_head_bytes = 0) {
   constexpr uint32_t kMask = 0xa282ead8;  // RocksDB rotates each checksum, and adds this.
-  if (FragmentBytes(rest) > rest.size()) return std::nullopt;
+  const size_t bytes = FragmentBytes(rest) + more_head_bytes;
+  if (bytes > rest.size()) return std::nullopt;
   const auto stored = static_cast<uint32_t>(LittleEndian(rest.substr(0, kLengthAt)));
-  return std::rotl(stored - kMask, 15) ^
-         Crc32c(rest.substr(kTypeAt, FragmentBytes(rest) - kTypeAt));
+  return std::rotl(stored - kMask, 15) ^ Crc32c(rest.substr(kTypeAt, bytes - kTypeAt));
 }
 
 bool IsIntact(std::string_view rest) { return rest[kTypeAt] != 0 && ChecksumError(rest) == 0U; }
+
+// Such a fragment has a type of its own, and the number of its log in four more bytes.
+bool IsRecyclable(std::string_view rest) {
+  return rest[kTypeAt] > kLast && rest[kTypeAt] < kCompression && ChecksumError(rest, 4) == 0U;
+}
 
 // A byte that is zero does not count, because it may be all that a lost sector had of the fragment.
 bool HasFlippedBit(std::string_view rest) {
@@ -118,6 +123,7 @@ class LogScanner {
 
   void Break(std::string_view rest, size_t room) {
     broken_ = true;
+    scan_.recycled = IsRecyclable(rest);
     scan_.bit_flipped = HasFlippedBit(rest);
     const bool cut = FragmentBytes(rest) > rest.size() && FragmentBytes(rest) <= room;
     scan_.spoilt = !cut || scan_.bit_flipped;

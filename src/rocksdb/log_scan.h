@@ -22,6 +22,9 @@ struct LogScan {
   bool bit_flipped = false;
   // A record begins behind the broken one, and was written after it.
   bool record_follows = false;
+  // The file has the format of recycled logs, which releases up to 0.4 let a program choose. The
+  // fields above, but for `bytes`, then mean nothing.
+  bool recycled = false;
 
   // Of a write-ahead log: the sequence number of its first record, and of the record that would
   // follow the intact ones. They are empty without such records, and if the log is compressed.

@@ -10,8 +10,10 @@
 #include <utility>
 
 #include "absl/strings/str_cat.h"
+#include "os/private_files.h"
 #include "rocksdb/log_scan.h"
 #include "rocksdb/synced_lengths.h"
+#include "rocksdb/text_log.h"
 
 namespace clusterkit::rocks {
 namespace {
@@ -62,15 +64,24 @@ class RecoveryEnv::Files final : public ::rocksdb::FileSystemWrapper {
                            std::unique_ptr<::rocksdb::FSWritableFile>* file,
                            IODebugContext* debug) override {
     IOStatus status = target()->NewWritableFile(path, options, file, debug);
+    if (status.ok()) os::Narrow(path);
     if (status.ok() && IsManifest(path)) *file = synced_.WatchManifest(std::move(*file), path);
     if (status.ok() && IsWriteAheadLog(path)) *file = synced_.WatchLog(std::move(*file), path);
     return status;
   }
 
+  // A table may be outside of the database's folder.
+  IOStatus NewRandomAccessFile(const std::string& path, const ::rocksdb::FileOptions& options,
+                               std::unique_ptr<::rocksdb::FSRandomAccessFile>* file,
+                               IODebugContext* debug) override {
+    os::Narrow(path);
+    return target()->NewRandomAccessFile(path, options, file, debug);
+  }
+
   IOStatus NewSequentialFile(const std::string& path, const ::rocksdb::FileOptions& options,
                              std::unique_ptr<::rocksdb::FSSequentialFile>* file,
                              IODebugContext* debug) override {
-    const bool is_log = logs_ != Logs::kUntouched && IsWriteAheadLog(path);
+    const bool is_log = IsWriteAheadLog(path);
     IOStatus status = target()->NewSequentialFile(path, options, file, debug);
     if (!is_log && !IsManifest(path)) return status;
     LogScan scan;
@@ -113,6 +124,10 @@ class RecoveryEnv::Files final : public ::rocksdb::FileSystemWrapper {
 
   // RocksDB reads the logs that it needs, from the oldest to the newest.
   IOStatus JudgeLog(const std::string& path, const LogScan& scan, uint64_t& shown) {
+    if (scan.recycled) {
+      shown = scan.bytes;  // RocksDB judges it.
+      return {};
+    }
     const bool gap = previous_ && scan.whole_bytes > 0 &&
                      (!scan.first_sequence || scan.first_sequence != previous_->scan.next_sequence);
     const bool cut_short = scan.whole_bytes < synced_.Of(path).value_or(0);
@@ -142,6 +157,12 @@ class RecoveryEnv::Files final : public ::rocksdb::FileSystemWrapper {
 RecoveryEnv::RecoveryEnv(::rocksdb::Env* base, Logs logs, OnSpoilt on_spoilt) : EnvWrapper(base) {
   file_system_ = std::make_shared<Files>(*base, logs, std::move(on_spoilt));
   system_clock_ = base->GetSystemClock();
+}
+
+::rocksdb::Status RecoveryEnv::NewLogger(const std::string& path,
+                                         std::shared_ptr<::rocksdb::Logger>* logger) {
+  *logger = OpenTextLog(path);
+  return {};
 }
 
 uint64_t RecoveryEnv::dropped_bytes() const {

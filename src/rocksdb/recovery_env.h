@@ -7,6 +7,8 @@
 
 #include <cstdint>
 #include <functional>
+#include <memory>
+#include <string>
 
 namespace clusterkit::rocks {
 
@@ -18,14 +20,15 @@ namespace clusterkit::rocks {
 // write-ahead log lags, but such a log is synced record by record. So only its last record can be
 // torn, and a later record proves damage too.
 //
+// The Env also closes the files of the database to other users, and writes its text log.
+//
 // One Env serves one DB::Open, and must outlive that database.
 class RecoveryEnv final : public ::rocksdb::EnvWrapper {
  public:
   // What becomes of the write-ahead logs.
   enum class Logs {
-    kSynced,     // Only their last record may be dropped.
-    kPrefix,     // All is dropped from the first record on that is broken or missing.
-    kUntouched,  // RocksDB judges them.
+    kSynced,  // Only their last record may be dropped.
+    kPrefix,  // All is dropped from the first record on that is broken or missing.
   };
   // Hears that a log lacks more than the unfinished write of a process that has ended. RocksDB has
   // not yet replaced that log, and an error fails DB::Open.
@@ -33,6 +36,9 @@ class RecoveryEnv final : public ::rocksdb::EnvWrapper {
 
   // `base` must outlive this. `on_spoilt` may be null.
   RecoveryEnv(::rocksdb::Env* base, Logs logs, OnSpoilt on_spoilt = nullptr);
+
+  ::rocksdb::Status NewLogger(const std::string& path,
+                              std::shared_ptr<::rocksdb::Logger>* logger) override;
 
   // Of the write-ahead logs. Valid when DB::Open has returned.
   uint64_t dropped_bytes() const;

@@ -38,6 +38,7 @@ clusterkit_test(server_test LABEL contract
 if(TARGET clusterkit::rocksdb)
   clusterkit_test(rocks_store_test LABEL unit
     SOURCES intent_log_test.cc rocks_recovery_test.cc rocks_store_test.cc rocks_cache_test.cc
+            rocks_safeties_test.cc
     LINK clusterkit::rocksdb)
   # A program of its own, because it replaces operator new.
   clusterkit_test(rocks_limits_test LABEL unit

@@ -63,8 +63,9 @@ class SlotData {
 };
 
 struct RocksOptions {
-  // The folder of the database. The store creates the folder, but not its parent. A relative path
-  // is resolved against the working directory when Open() or ForEachShard() is called.
+  // The folder of the database. The store creates the folder, but not its parent, and closes it to
+  // other users. A relative path is resolved against the working directory when Open() or
+  // ForEachShard() is called.
   std::string path;
   // If true, each write waits for the disks, and an acknowledged safe write survives a power cut of
   // all copies (the primary and its replicas).
@@ -75,14 +76,13 @@ struct RocksOptions {
   // continues without its last writes. A reboot counts as a power cut, unless the store was
   // destroyed before the reboot.
   bool sync = true;
-  // Lets you change the RocksDB options after the store has set its own. Keep the bytewise order of
-  // keys, and set no prefix extractor. If you change wal_recovery_mode, RocksDB alone decides
-  // whether a synced write-ahead log is intact. The store turns avoid_flush_during_recovery off,
-  // and without `sync` also manual_wal_flush, wal_compression and recycled logs. May be null.
+  // Lets you tune RocksDB after the store has set its own options. It cannot switch a safety off:
+  // the store sets such options back, and names them to `on_notice`. Options that would reorder or
+  // drop data are invalid. docs/durable_store.md lists both kinds. May be null.
   std::function<void(::rocksdb::Options&)> configure = {};
   // Is called during Open() with a message for your log in these cases: a damaged database was set
-  // aside or salvaged, the incomplete end of a write-ahead log was dropped (code Aborted), or
-  // writes without `sync` may have been lost. May be null.
+  // aside or salvaged, the incomplete end of a write-ahead log was dropped (code Aborted),
+  // writes without `sync` may have been lost, or an option of `configure` is ignored. May be null.
   std::function<void(const absl::Status&)> on_notice = {};
   // For data that expires. `next_wake` returns when something in the slot is next due, and `wake`
   // then does what is due. Set both or neither. See docs/expiry.md and StateMachine::NextWake.
