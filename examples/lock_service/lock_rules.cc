@@ -14,11 +14,13 @@
 namespace lock_service {
 namespace {
 
-constexpr int kMaxWaitSeconds = 3600;
 // A caller that has only tried the lock may never come back for it, so its turn is short.
 constexpr int64_t kMaxTurnOfTry = 3000;
 
 int64_t Now(const SlotData& data) { return absl::ToUnixMillis(data.time()); }
+int64_t Left(const SlotData& data, const Lease& lease) {
+  return std::max<int64_t>(lease.end - Now(data), 0);
+}
 
 // Takes a free lock, or renews its holder's lease. Returns the lease of whoever holds the lock.
 Lease TakeOrRenew(SlotData& data, const std::string& name, const std::string& holder,
@@ -45,7 +47,7 @@ void PassOn(SlotData& data, const std::string& name, std::optional<WaiterQueue> 
 std::string PlaceOf(const SlotData& data, const std::string& name, const std::string& holder) {
   const std::optional<Lease> lease = GetLease(data, name);
   if (lease && lease->holder == holder)
-    return absl::StrCat("holds ", lease->token, " ", lease->end - Now(data));
+    return absl::StrCat("holds ", lease->token, " ", Left(data, *lease));
   const WaiterQueue::Place place = PlaceInQueue(data, name, holder);
   if (place == WaiterQueue::Place::kNone) return "none";
   return place == WaiterQueue::Place::kWaits ? "waits" : "called";
@@ -103,6 +105,19 @@ std::string Wait(SlotData& data, const std::string& name, const std::string& hol
 
 }  // namespace
 
+absl::Status CheckLease(std::string_view record, int max_seconds) {
+  std::istringstream in{std::string(record)};
+  std::string name, holder, word;
+  in >> name >> holder >> word;
+  if (word == "wait") in >> word;
+  int seconds = 0;
+  std::istringstream(word) >> seconds;
+  if (seconds <= max_seconds) return absl::OkStatus();
+  return absl::InvalidArgumentError(
+      absl::StrCat("a lease may last ", max_seconds,
+                   " seconds at most: renew it more often, or raise MAX_LEASE at all nodes"));
+}
+
 std::string Apply(SlotData& data, std::string_view record) {
   std::string name, holder, verb, digits, more;
   int seconds = 0;
@@ -128,15 +143,16 @@ std::string Answer(const SlotData& data, std::string_view query,
   }
   const std::optional<Lease> lease = GetLease(data, std::string(query.substr(0, query.find(' '))));
   if (!lease) return "";
-  return query.ends_with(" left") ? absl::StrCat(lease->end - Now(data)) : lease->State();
+  return query.ends_with(" left") ? absl::StrCat(Left(data, *lease)) : lease->State();
 }
 
 absl::Time NextEnd(const SlotData& data) {
   const std::optional<Ending> first = FirstToEnd(data);
-  return first ? absl::FromUnixMillis(first->end) : absl::InfiniteFuture();
+  return first ? absl::FromUnixMillis(first->end) + kClockStep : absl::InfiniteFuture();
 }
 
-// The slot is woken until no lease is over, and each wake-up reaches the reads that wait.
+// The slot is woken until no lease is over, and each wake-up reaches the reads that wait. Only the
+// leader's NextEnd() adds kClockStep, so nodes of earlier versions execute a wake-up alike.
 void Expire(SlotData& data) {
   const std::optional<Ending> first = FirstToEnd(data);
   if (!first || first->end > Now(data)) return;

@@ -22,8 +22,7 @@ import clusterkit
 
 # Parts of a lease. The holder renews when the first is left, and gives up when the second is left.
 RENEW_AT, GIVE_UP_AT = 2 / 3, 1 / 6
-# Seconds. A holder that dies keeps the others waiting for so long at most. A failover can step the
-# service's time forward by 2 s, and this is the shortest lease whose last sixth is longer.
+# Seconds. A holder that dies keeps the others waiting for so long, and for 2 s more.
 LEASE = 13
 # Seconds that a caller in a hurry still gives the service: to take a free lock, or to leave.
 GRACE = 1
@@ -92,9 +91,10 @@ def lock(client: clusterkit.Client, name: str, *, lease: int = LEASE,
          timeout: float = math.inf) -> Iterator[Held]:
     """Waits for its turn, renews the lease on a thread while the block runs, and frees the lock.
 
-    `lease` is from 1 to 3,600 whole seconds. A caller that has waited for `timeout` seconds leaves
-    the queue, and gets DeadlineExceeded; an outage delays that by two seconds at most. A full queue
-    raises RESOURCE_EXHAUSTED. The end of the block raises Lost if the lock was lost meanwhile.
+    `lease` is in whole seconds, from 1 to the service's MAX_LEASE, which is 30 by default. A caller
+    that has waited for `timeout` seconds leaves the queue, and gets DeadlineExceeded; an outage
+    delays that by two seconds at most. A full queue raises RESOURCE_EXHAUSTED. The end of the block
+    raises Lost if the lock was lost meanwhile.
     """
     holder, stop = uuid.uuid4().hex, clusterkit.Stop()
     held = _acquire(client, name, holder, lease, timeout)

@@ -46,12 +46,12 @@
 namespace clusterkit {
 namespace {
 
-template <typename... Arguments>
-void MarkAsHostCall(std::function<void(Arguments...)>& callback) {
+template <typename Result, typename... Arguments>
+void MarkAsHostCall(std::function<Result(Arguments...)>& callback) {
   if (!callback) return;
   callback = [inner = std::move(callback)](Arguments... arguments) {
     const HostCall call;
-    inner(std::forward<Arguments>(arguments)...);
+    return inner(std::forward<Arguments>(arguments)...);
   };
 }
 
@@ -75,6 +75,7 @@ ServerOptions WithListeners(ServerOptions options, ServerLog& log) {
   options.service.on_notice = std::bind_front(&ServerLog::OnNotice, &log);
   Contain(options.on_event, "on_event", options.service.on_notice);
   Contain(options.on_record_event, "on_record_event", options.service.on_notice);
+  MarkAsHostCall(options.check_record);
   MarkAsHostCall(options.service.on_committed);
   MarkAsHostCall(options.service.grants.gained);
   MarkAsHostCall(options.service.grants.revoked);

@@ -20,6 +20,7 @@ ClientGateway::Limits GatewayLimits(const ServerOptions& options) {
   limits.max_requests_per_second = options.max_client_rate;
   limits.max_waiters = options.max_waiters;
   limits.max_waiter_bytes = options.max_waiter_bytes;
+  limits.check_record = options.check_record;
   return limits;
 }
 

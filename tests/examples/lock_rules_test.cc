@@ -87,6 +87,27 @@ TEST_CASE("a waiter that gives up leaves the queue") {
   CHECK(f.Holder() == "cat");
 }
 
+TEST_CASE("a step of the service's time does not end a lease before its holder expects") {
+  Fixture f;
+  f.Write(GENERATE("door ann 1", "door ann wait 1"));
+  f.Pass(2000);  // A failover, in no time for the holder.
+  f.Pass(999);
+  f.Write("door bob wait 3");
+  CHECK(f.Holder() == "ann");
+  CHECK(f.Read("door left") == "0");
+  f.Pass(1);
+  CHECK(f.Holder() == "bob");
+}
+
+TEST_CASE("each form of a record is held to the longest lease") {
+  for (const char* record : {"door ann 30", "door ann wait 30", "door ann 0", "door 31", ""})
+    CHECK(CheckLease(record, 30).ok());
+  for (const char* record :
+       {"door ann 31", "door ann wait 31", "door ann +31", " door\nann\t31.5 x", "door ann 31x",
+        "door ann 99999999999", "door wait 31"})
+    CHECK_THAT(CheckLease(record, 30).ToString(), Catch::Contains("30 seconds at most"));
+}
+
 TEST_CASE("any number of dead waiters delay a living one by two leases") {
   Fixture f;
   f.Write("door ann wait 3");
@@ -94,12 +115,12 @@ TEST_CASE("any number of dead waiters delay a living one by two leases") {
   f.Write("door bob wait 3");
   f.Write("door cat wait 3");
   f.Write("door ann 0");
-  f.Pass(3000);
+  f.Pass(5000);
   for (const std::string name : {"cat", "bob"}) {
     CHECK(f.Place(name) == "called");
     CHECK(f.Write("door " + name + " wait 3") == "waits");
   }
-  f.Pass(2999);
+  f.Pass(4999);
   CHECK(f.Holder() == "dead1");
   f.Pass(1);
   CHECK(f.Holder() == "bob");
@@ -127,7 +148,7 @@ TEST_CASE("tokens grow although a restore takes the last ones back") {
   Fixture f;
   if (GENERATE(false, true)) f.Write("door ann wait 3");
   const auto backup = f.keys;
-  f.Pass(5000);
+  f.Pass(6000);
   f.Write("door bob wait 3");
   const int64_t token = f.Token();
   f.keys = backup;
@@ -149,7 +170,7 @@ TEST_CASE("a caller that only tries gets its turn beside those that wait") {
     CHECK(f.Write("door old 600") == f.Read("door"));
     CHECK(f.Read("door left") == "600000");
   } else {
-    f.Pass(3000);
+    f.Pass(5000);
     CHECK(f.Holder() == "bob");
   }
 }
@@ -161,12 +182,12 @@ TEST_CASE("before the first wait, a slot has the keys and answers of the first v
   CHECK(f.Write("door bob 0") == "1 ann");
   CHECK(f.Write("door ann 7.5 more") == "1 ann");
   CHECK(f.Write("gate bob +1") == "2 bob");
-  f.Pass(1000);
+  f.Pass(3000);
   CHECK(f.keys == decltype(f.keys){{"e00000000001000007000door", ""},
                                    {"ldoor", "000000000010000070001 ann"},
                                    {"token", "2"}});
   CHECK(f.Read("") == "door 1 ann\n");
-  CHECK(f.Read("door left") == "6000");
+  CHECK(f.Read("door left") == "4000");
   CHECK(f.Read("door bob place", /*all_nodes_queue=*/false) == "1 ann");
   f.Write("door bob wait 3");
   CHECK(f.Read("door bob place", /*all_nodes_queue=*/false) == "waits");

@@ -25,6 +25,7 @@ import locks  # noqa: E402
 
 PATIENCE = 120
 LONG = 600  # A lease that no test outlasts.
+os.environ["MAX_LEASE"] = str(LONG)
 
 
 class Watched(clusterkit.Client):
@@ -191,10 +192,10 @@ class Locks(Callers):
         self.assertIn("Lost: fork: the lock belongs to the parent process", run.stderr)
         self.assertEqual(self.client.read("fork", "fork"), b"")
 
-    def test_the_default_lease_covers_a_step_of_two_seconds_in_the_services_time(self):
-        with locks.lock(self.client, "step") as held:
-            at_service = int(self.client.read("step", "step left")) / 1000
-            self.assertGreater(at_service - held._left(), 2)
+    def test_a_lease_above_the_longest_is_refused(self):
+        with self.assertRaisesRegex(clusterkit.Error, "INVALID_ARGUMENT.*600 seconds at most"):
+            self.enterContext(locks.lock(self.client, "long", lease=LONG + 1))
+        self.assertEqual(self.client.read("long", "long"), b"")
 
     def test_a_waiter_goes_on_after_a_write_whose_outcome_is_unknown(self):
         def write(*arguments, **options):
@@ -263,16 +264,19 @@ class OneNode(Callers):
         self.enterContext(Watched(seeds_of(nodes))).read("door", "door")
         return nodes
 
-    def test_tokens_grow_through_a_restore(self):
+    def test_a_restore_outlasts_the_old_leases_and_tokens_grow_through_it(self):
+        self.enterContext(unittest.mock.patch.dict(os.environ, MAX_LEASE="13"))
         nodes = self.started()
         backup = nodes.directory / "backup"
         self.token_of(self.caller(nodes, "door", "0"))
         subprocess.run([BIN / "clusterkit-ctl", str(nodes.ports[0]), "backup", backup], check=True,
                        stdout=subprocess.DEVNULL)
-        last = self.token_of(self.caller(nodes, "door", "0"))
-        nodes.kill(*nodes.ports)
-        restored = self.started(f"--restore={backup}")
-        self.assertGreater(self.token_of(self.caller(restored, "door", "0")), last)
+        client = self.enterContext(Watched(seeds_of(nodes)))
+        with self.assertRaises(locks.Lost), locks.lock(client, "door", lease=13) as held:
+            nodes.kill(*nodes.ports)
+            restored = self.started(f"--restore={backup}")
+            self.assertGreater(self.token_of(self.caller(restored, "door", "0")), held.token)
+            self.assertRaises(locks.Lost, held.check)
 
     def test_an_outage_neither_stretches_a_timeout_nor_ends_an_unlimited_wait(self):
         nodes = self.started()

@@ -25,8 +25,9 @@ class StoredLocks(unittest.TestCase):
             self.assertEqual(b"".join(lines for _, lines in client.read_all("")).decode(),
                              case["held"])
             for record, answer in case["answers"].items():
+                record = record.replace(" 600", " 30")  # The longest lease by default.
                 self.assertEqual(client.write(record.split()[0], record).decode(), answer, record)
-            self.assertEqual(client.write("door", "door new wait 600"), b"waits")
+            self.assertEqual(client.write("door", "door new wait 30"), b"waits")
             client.write("door", "door ann 0")
             self.assertRegex(client.read("door", "door"), rb"^\d{16} new$")
             for name, holders in case.get("queues", {}).items():

@@ -160,6 +160,10 @@ struct ServerOptions {
   // Without `client_security`, clients and lines of text are admitted from this machine only.
   // True: whoever reaches `port` may read and write all data. Options::open_bus implies it.
   bool open_clients = false;
+  // Judges each record of a Client before it enters the log. After an error or an exception nothing
+  // is written, and the caller gets InvalidArgument with the message. Unlike Apply(), it may differ
+  // between nodes, so it can enforce a setting. It is called on the loop's thread. May be null.
+  std::function<absl::Status(std::string_view record)> check_record = nullptr;
   // Reads that wait (CallOptions::until_not), of all clients together, and the bytes of their
   // queries and answers. One connection may have half of each, rounded up. More are refused.
   size_t max_waiters = 100000;

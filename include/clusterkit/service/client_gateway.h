@@ -10,6 +10,7 @@
 #include <map>
 #include <memory>
 #include <optional>
+#include <string_view>
 #include <vector>
 
 #include "clusterkit/client_protocol.h"
@@ -42,6 +43,7 @@ class ClientGateway {
     // See ServerOptions. Reads that wait do not count as open requests.
     size_t max_waiters = 100000;
     size_t max_waiter_bytes = size_t{64} << 20;
+    std::function<absl::Status(std::string_view)> check_record = nullptr;
   };
 
   // None but the last is null, and none calls the gateway.

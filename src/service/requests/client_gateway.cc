@@ -5,6 +5,7 @@
 #include <utility>
 
 #include "absl/strings/str_cat.h"
+#include "base/guarded.h"
 #include "engine/hosted/hosting.h"
 #include "service/copy/request_table.h"
 #include "service/requests/request.h"
@@ -178,6 +179,10 @@ std::optional<client::Answer> ClientGateway::Refusal(LinkId link, Peer& peer,
     return refuse(AnswerKind::kInvalid, "a request of ", BytesOfRequest(request),
                   " bytes, the limit is ", limits_.max_request_bytes,
                   " (ServiceOptions::max_request_bytes)");
+  }
+  if (request.write && limits_.check_record) {
+    const absl::Status checked = Guarded([&] { return limits_.check_record(request.data); });
+    if (!checked.ok()) return refuse(AnswerKind::kInvalid, checked.message());
   }
   if (peer.open_requests >= kMaxOpenRequests) {
     return refuse(AnswerKind::kLimited, "a connection may have ", kMaxOpenRequests,
