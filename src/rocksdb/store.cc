@@ -138,6 +138,7 @@ class Store final : public RocksStore {
     // NOLINTNEXTLINE(clang-analyzer-cplusplus.NewDeleteLeaks): the lambda owns `wait`.
   }
 
+  uint64_t ChangedBytes() const override { return changed_bytes_; }
   bool Throttled() override { return database_->Throttled(); }
   std::vector<std::string> DamagedFolders() const override {
     return UnsalvagedFolders(database_->path());
@@ -163,6 +164,7 @@ class Store final : public RocksStore {
       if (too_large_)
         return absl::OutOfRangeError("a key or a value has more than 4,095 MiB: store it in parts");
       undo_.clear();
+      store_->changed_bytes_ += bytes_;
       return absl::OkStatus();
     }
     // Whether the changes would have halved what they touch. An overwrite takes space for a while.
@@ -216,6 +218,7 @@ class Store final : public RocksStore {
         undo_.clear();
         store_->failure_ = store_->out_of_memory_;
       };
+      bytes_ += sizeof(PendingKeys::Entry) + key.size() + (value ? value->size() : 0);
       undo_.push_back(store_->young_->Set(slot_, key, std::move(value)));
       std::move(give_up).Cancel();
     }
@@ -228,6 +231,7 @@ class Store final : public RocksStore {
     SlotId slot_;
     absl::Time time_;
     absl::InlinedVector<Former, 4> undo_;
+    uint64_t bytes_ = 0;  // Of the changes.
     bool too_large_ = false;
   };
 
@@ -286,6 +290,7 @@ class Store final : public RocksStore {
   std::string bookmark_ = database_->bookmark();
   std::shared_ptr<PendingKeys> young_ = std::make_shared<PendingKeys>(), old_;
   uint64_t young_write_ = 0, old_write_ = 0;  // The last write with changes of each generation.
+  uint64_t changed_bytes_ = 0;
   absl::btree_map<SlotId, Gap> gaps_;
   // Made in advance, because its text needs memory.
   const absl::Status out_of_memory_ = absl::ResourceExhaustedError(

@@ -21,6 +21,7 @@
 #include "engine/health/running_clock.h"
 #include "node/grants/grant_desk.h"
 #include "service/agreed_clock.h"
+#include "service/copy/disk_room.h"
 #include "service/copy/harmful_calls.h"
 #include "service/replication/shard_control.h"
 #include "service/turn.h"
@@ -87,7 +88,7 @@ class ServiceContext {
     size_t copies = 1;                          // Among which the limits in bytes are shared out.
     AgreedClock clock;
     health::RunningClock running{Instant()};
-    bool low_on_space = false;
+    const std::shared_ptr<DiskRoom> disk = std::make_shared<DiskRoom>();
     bool has_clients = false;  // Only clients read at replicas, which needs CopyTrust::age.
     Instant disk_hung = Instant::InfinitePast();  // See ProgressWatch.
     std::optional<health::LagScores> lags;        // With many shards in each process.

@@ -185,9 +185,10 @@ void Service::Impl::WatchClock() {
 void Service::Impl::WatchSpace() {
   if (machines_ != nullptr) space_ = machines_->space();
   if (space_) plane_->OnSpace(*space_);
-  const bool low = space_ && space_->free < DiskReserve(space_->total);
-  context_.process().low_on_space = low;
-  if (!space_ || space_->free >= DiskMargin(space_->total)) return;
+  const StateMachines::Space space = space_.value_or(StateMachines::Space{UINT64_MAX, 0});
+  context_.process().disk->Measure(space.free, DiskReserve(space.total));
+  const bool low = context_.process().disk->low();
+  if (!low && space.free >= DiskMargin(space.total)) return;
   context_.Say(absl::ResourceExhaustedError(absl::StrCat(
       low ? "the disk of this node is down to its reserve, and a shard without enough copies "
             "elsewhere takes only writes that free space"

@@ -7,9 +7,11 @@
 #include <sys/wait.h>
 #include <unistd.h>
 
+#include <algorithm>
 #include <atomic>
 #include <csignal>
 #include <future>
+#include <latch>
 #include <memory>
 #include <set>
 #include <stdexcept>
@@ -43,6 +45,13 @@ struct SizedAnswers : TextMachine {
     if (absl::SimpleAtoi(std::string(query), &size)) return std::string(size, 'x');
     return TextMachine::Read(slot, query);
   }
+  Wait Sync(std::string_view bookmark) override {
+    most_in_a_sync = std::max(most_in_a_sync.load(), applied - std::exchange(synced, applied));
+    return TextMachine::Sync(bookmark);
+  }
+
+  int synced = 0;
+  std::atomic<int> most_in_a_sync = 0;
 };
 
 ServerOptions ForClients() {
@@ -54,7 +63,9 @@ ServerOptions ForClients() {
 
 // A cluster of one node.
 struct OneNode {
-  explicit OneNode(ServerOptions options = ForClients()) {
+  explicit OneNode(ServerOptions options = ForClients(), bool on_disk = false) {
+    machine.on_disk = on_disk;
+    machine.bytes_per_change = 1 << 20;
     options.directory = dir.path();
     options.copies = 1;
     absl::StatusOr<std::unique_ptr<ServerThread>> started = absl::UnavailableError("not tried");
@@ -83,6 +94,36 @@ struct OneNode {
 bool IsError(const absl::Status& status, absl::StatusCode code, const char* words) {
   UNSCOPED_INFO(status);
   return status.code() == code && absl::StrContains(status.message(), words);
+}
+
+TEST_CASE("Small writes with large changes wait for the disk") {
+  const OneNode node(ForClients(), /*on_disk=*/true);
+  std::latch answered(500);
+  std::atomic<int> done = 0;
+  const auto client = node.Connect();
+  const auto count = [&](const Client::Result& answer) {
+    done += answer.ok() ? 1 : 0;
+    answered.count_down();
+  };
+  for (int i = 0; i < 500; ++i) REQUIRE(client->WriteAsync("a", "x", count).ok());
+  answered.wait();
+  CHECK(done == 500);
+  CHECK(node.machine.most_in_a_sync <= 17);  // The limit of 16 MiB, and the write that passes it.
+}
+
+TEST_CASE("A record that the server's check refuses is not written") {
+  ServerOptions options = ForClients();
+  options.check_record = [](std::string_view record) {
+    if (record == "wild") throw std::runtime_error("too wild");
+    return record == "bad" ? absl::OutOfRangeError("too bad") : absl::OkStatus();
+  };
+  const OneNode node(options);
+  const auto client = node.Connect();
+  constexpr auto kInvalid = absl::StatusCode::kInvalidArgument;
+  CHECK(IsError(client->Write("a", "bad").status(), kInvalid, "too bad"));
+  CHECK(IsError(client->Write("a", "wild").status(), kInvalid, "too wild"));
+  CHECK(client->Write("a", "good").ok());
+  CHECK(client->Read("a", "bad").value_or("") == "good");
 }
 
 TEST_CASE("Threads share a client, with any bytes, in the clear and with TLS") {

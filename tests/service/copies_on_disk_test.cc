@@ -1,5 +1,6 @@
 // Copies whose data is on disk: syncs and restarts.
 
+#include <memory>
 #include <string>
 
 #include "service/test_copies.h"
@@ -26,6 +27,37 @@ TEST_CASE("After a restart, data on disk has its name and needs only what came s
   Follow(replica, leader);
   CHECK(replica.machine.texts[1] == "ab");
   CHECK(replica.machine.applied == before + 1);
+}
+
+TEST_CASE("What a small record changes counts against the backlog and the disk's reserve") {
+  TextMachine machine;
+  machine.bytes_per_change = 1 << 20;
+  machine.on_disk = true;
+  const auto room = std::make_shared<DiskRoom>();
+  constexpr uint64_t kReserve = 100 << 20;
+  {
+    ShardCopy copy(&machine, 1, 1 << 20);
+    copy.disk().ShareRoom(room);
+    copy.Clear(ShardId(), 1);
+    REQUIRE(copy.Lead(Epoch{1}));
+    Sync(copy);
+    room->Measure(kReserve + (16 << 20), kReserve);
+    for (int writes = 1; writes <= 17; ++writes) {
+      REQUIRE(copy.Execute(SlotId{1}, "x").ok());
+      CHECK(copy.disk().backlogged() == (writes == 17));
+      CHECK(room->low() == (writes == 17));
+    }
+    room->Measure(kReserve + (16 << 20), kReserve);
+    CHECK(room->low());  // The disk does not show the changes yet.
+    Sync(copy);
+    CHECK_FALSE(copy.disk().backlogged());
+    CHECK(room->low());
+    room->Measure(kReserve, kReserve);
+    CHECK_FALSE(room->low());
+    REQUIRE(copy.Execute(SlotId{1}, "x").ok());
+  }
+  room->Measure(kReserve, kReserve);
+  CHECK_FALSE(room->low());  // A copy that is gone will write nothing.
 }
 
 TEST_CASE("A copy on disk is saved as a whole before it counts") {

@@ -44,6 +44,24 @@ TEST_CASE("A slot is handed off when the target has all of it but the last chang
   CHECK(f.RunUntilGone());
 }
 
+TEST_CASE("A target gets no more small writes with large changes than its disk may lag by") {
+  Fixture f;
+  f.source.machine.on_disk = true;
+  f.source.machine.bytes_per_change = 1 << 20;
+  f.source.copy.Clear(ShardId(), 1);
+  f.source.Lead(5);
+  f.source.Write("data");
+  f.target.safe = f.target.end();
+  f.Plan();
+  REQUIRE(f.RunUntil([&] { return f.target.text() == "data"; }));
+  for (int i = 0; i < 100; ++i) f.source.Write("x");
+  for (int i = 0; i < 3; ++i) f.Round();
+  CHECK(f.target.machine.applied == 16);
+  f.target.safe.reset();
+  CHECK(f.RunUntilGone());
+  CHECK(f.target.machine.applied == 100);
+}
+
 TEST_CASE("A copy of the target's shard that hangs is waited for though the source has hung up") {
   Fixture f;
   f.target.safe = f.target.end();

@@ -42,6 +42,7 @@ struct TextMachine : StateMachine, LogStore {
   bool broken = false, uncopyable = false, tells_if_empty = false;
   bool saves_despite_error = false;  // A failed Apply() saves its bookmark too.
   size_t piece_bytes = 60000;
+  uint64_t bytes_per_change = 0;  // As ChangedBytes() tells.
   bool saved = true;  // Nothing has changed since the last Sync().
 
   absl::StatusOr<std::string> Apply(const Change& record) override {
@@ -84,6 +85,9 @@ struct TextMachine : StateMachine, LogStore {
       saved = true;
       return absl::OkStatus();
     };
+  }
+  uint64_t ChangedBytes() const override {
+    return static_cast<uint64_t>(applied) * bytes_per_change;
   }
   LogStore* log_store() override { return keeps_log ? this : nullptr; }
   LogStore* request_store() override { return keeps_requests ? &requests : nullptr; }

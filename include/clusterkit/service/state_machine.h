@@ -128,6 +128,11 @@ class StateMachine {
   // True while the store delays its syncs on purpose and the disk makes progress, as in a write
   // stall of RocksDB. A primary whose sync is late is then not taken for one with a hung disk.
   virtual bool Throttled() { return false; }
+  // How many bytes all calls of Apply() and Wake() on this object have changed so far, roughly. It
+  // never falls, and is asked around each such call. The service slows writers down, and keeps the
+  // disk's reserve, by the growth of this number or by the size of the record, whichever is larger.
+  // So implement it if a small record can make a large change.
+  virtual uint64_t ChangedBytes() const { return 0; }
   // Null: no log is kept on disk. The result lives as long as the state machine.
   virtual LogStore* log_store() { return nullptr; }
   // A second LogStore, for the answers that Service::WriteOnce remembers. Without it a copy that

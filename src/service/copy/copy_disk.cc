@@ -55,7 +55,20 @@ void CopyDisk::Store(const RecordView& entry, Epoch previous) {
   std::string text = EncodeLogEntry(previous, entry, entry_.Take());
   log_store_->AppendEntry(entry.at.offset, text);
   entry_.GiveBack(std::move(text));
-  unsynced_ += entry.data.size();
+  Count(entry.data.size());
+}
+
+void CopyDisk::CountCall(size_t bytes) {
+  if (!on_disk_) return;
+  const uint64_t before = std::exchange(changed_bytes_, machine_.calls()->ChangedBytes());
+  last_change_bytes_ = changed_bytes_ - std::min(changed_bytes_, before);
+  largest_change_ = std::max(largest_change_, last_change_bytes_);
+  Count(std::max(bytes + 32, last_change_bytes_));
+}
+
+void CopyDisk::Count(size_t bytes) {
+  unsynced_ += bytes;
+  room_->OnChange(bytes);
 }
 
 // A position names its entry, so entries that were overwritten or not applied are just skipped.
@@ -89,6 +102,7 @@ StateMachine::Wait CopyDisk::BeginSync() {
   saved_doubt_ = machine_.failed().doubts();
   synced_soon_ = log_.applied().offset;
   syncing_bytes_ = std::exchange(unsynced_, 0);
+  largest_change_before_ = std::exchange(largest_change_, 0);
   // Each in-sync replica has the committed entries on its own disk.
   if (log_store_ != nullptr) {
     log_store_->TrimEntries(std::max(log_.committed().offset, log_.before().offset));
@@ -101,7 +115,7 @@ StateMachine::Wait CopyDisk::BeginSync() {
 
 void CopyDisk::EndSync(const absl::Status& status) {
   syncing_ = false;
-  syncing_bytes_ = 0;
+  room_->OnSettled(std::exchange(syncing_bytes_, 0));
   machine_.Remember(status);
   if (!machine_.health().ok()) return;
   machine_.journal().EndSync();

@@ -6,12 +6,15 @@
 #include <algorithm>
 #include <cstddef>
 #include <cstdint>
+#include <memory>
 #include <optional>
 #include <string>
+#include <utility>
 #include <vector>
 
 #include "service/copy/copy_log.h"
 #include "service/copy/copy_machine.h"
+#include "service/copy/disk_room.h"
 #include "service/copy/scratch.h"
 #include "service/copy/slot_ledger.h"
 #include "service/copy/snapshot_install.h"
@@ -34,6 +37,9 @@ class CopyDisk {
   CopyDisk(const CopyLabel& label, const CopyLog& log, const SnapshotInstall& snapshot,
            CopyMachine& machine)
       : label_(label), log_(log), snapshot_(snapshot), machine_(machine) {}
+  CopyDisk(const CopyDisk&) = delete;
+  CopyDisk& operator=(const CopyDisk&) = delete;
+  ~CopyDisk() { room_->OnSettled(unsynced_ + syncing_bytes_); }
 
   // The data outlives the process.
   bool on_disk() const { return on_disk_; }
@@ -54,6 +60,12 @@ class CopyDisk {
   void ShareBacklog(size_t copies) {
     most_unsynced_ = std::min(kMostUnsyncedBytes, kMostUnsyncedBytesOfAll / copies);
   }
+  // They also share a disk. REQUIRES: nothing has changed yet.
+  void ShareRoom(std::shared_ptr<DiskRoom> room) { room_ = std::move(room); }
+  // What the last call has changed, if the state machine tells: see StateMachine::ChangedBytes.
+  size_t last_change_bytes() const { return last_change_bytes_; }
+  // The most that one call has changed since the sync before the last one began.
+  size_t largest_change_bytes() const { return std::max(largest_change_, largest_change_before_); }
 
   void CheckInvariants() const;
 
@@ -69,7 +81,9 @@ class CopyDisk {
   // that has failed at the leader. The result lasts until the next call.
   std::string_view Bookmark(uint32_t complete, uint64_t ahead, bool marked);
   void Store(const RecordView& entry, Epoch previous);
-  void CountCall(size_t bytes) { unsynced_ += bytes + 32; }
+  // After a call of the state machine with so many bytes.
+  void CountCall(size_t bytes);
+  void Count(size_t bytes);
   // The stored entries that lead up to the applied one without a gap, the latest first. `before`
   // becomes the position before them.
   std::vector<Record> LoadEntries(Position& before) const;
@@ -97,6 +111,9 @@ class CopyDisk {
   // Bytes of changes, roughly: since the last sync began, and in the sync that is under way.
   size_t unsynced_ = 0, syncing_bytes_ = 0;
   size_t most_unsynced_ = kMostUnsyncedBytes;
+  uint64_t changed_bytes_ = 0;  // As the state machine has told last.
+  size_t last_change_bytes_ = 0, largest_change_ = 0, largest_change_before_ = 0;
+  std::shared_ptr<DiskRoom> room_ = std::make_shared<DiskRoom>();
 };
 
 }  // namespace clusterkit

@@ -68,11 +68,11 @@ void ShardCopy::CheckInvariants() const {
 }
 
 bool ShardCopy::Carry(SlotId slot, const MachineCall& call, uint32_t complete, Answer* answer) {
-  disk_.CountCall(call.data.size());
   const auto bookmark = [&](uint64_t ahead, bool marked) {
     return disk_.Bookmark(complete, ahead, marked);
   };
   machine_.Carry(slot, call, bookmark, answer);
+  disk_.CountCall(call.data.size());
   return health().ok();
 }
 

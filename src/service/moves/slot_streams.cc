@@ -89,6 +89,8 @@ void SlotStreams::NoteChanges() {
     ++found->second.changed;
     found->second.changes.push_back(record.Copy());
     found->second.change_bytes += record.Bytes();
+    found->second.largest_effect =
+        std::max(found->second.largest_effect, copy_->disk().largest_change_bytes());
   }
 }
 
@@ -146,6 +148,9 @@ void SlotStreams::SendChanges(SlotId slot, SlotStream& departure, Peer& peer) {
     const Record& change = departure.changes.front();
     if (!records_->IsSafe(change.at.offset)) return;
     CLUSTERKIT_CHECK(change.Bytes() <= departure.change_bytes);
+    // The target executes what it gets at once. So its window is also full when the changes in it
+    // write as much as a copy lets wait for its disk, which is 64 times the window's size.
+    peer.next_bytes += departure.largest_effect / 64;
     targets_->Add(peer,
                   {slot, departure.number, 0, departure.at, change.at, change.data, change.header});
     departure.at = change.at;

@@ -36,6 +36,7 @@ struct SlotStream {
   uint64_t begun_with = 0, whole_with = 0;
   std::deque<Record> changes;
   size_t change_bytes = 0;
+  size_t largest_effect = 0;  // What one of the changes may write at the target, in bytes.
   Instant again = Instant::InfinitePast();  // When the next offer is due.
   bool complete = false;                    // The target was told so.
 

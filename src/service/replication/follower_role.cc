@@ -154,7 +154,7 @@ void FollowerRole::Confirm() {
   if (confirm.term != context_.Assignment()->copies->term) confirm.term = Epoch{};
   // The confirmation that lets a new leader write must not arrive before this node's time.
   if (std::exchange(confirmed_term_, confirm.term) != confirm.term) time_due_ = true;
-  confirm.low_on_space = context_.process().low_on_space;
+  confirm.low_on_space = context_.process().disk->low();
   confirm.held = context_.WasJustHeld();
   confirm.copied_more = copy_.comparison().TakeCopiedMore();
   if (std::exchange(time_due_, false)) {

@@ -99,7 +99,7 @@ void Leader::Wake(SlotId slot, uint64_t time, const ShardAssignment& assigned) {
       harmful.Refusal(CallName::Kind::kNextWake, slot) != nullptr)
     return wakes_.Rest(slot, time);
   const absl::Status woken = copy_.Execute(slot, "", {RecordHeader::Form::kWake, time}).status();
-  window_.OnWritten(0);
+  window_.OnWritten(copy_.disk().last_change_bytes());
   wakes_.OnWritten();
   if (!copy_.health().ok()) return;
   if (!woken.ok()) {
@@ -196,7 +196,7 @@ ptrdiff_t Leader::ExpectedFollowers(const ShardAssignment& assigned) const {
 // enters the set when a full one fails. So its space counts, too.
 bool Leader::LacksSpace(const ShardAssignment& assigned, Instant now) const {
   const Instant since = AwaitsNews(now) ? Instant::InfinitePast() : now - health::kSampleValidity;
-  const int own = context_.process().low_on_space ? 1 : 0;
+  const int own = context_.process().disk->low() ? 1 : 0;
   if (own + sender_.CountLowOnSpace(assigned.copies->must_have, since) == 0) return false;
   const ptrdiff_t expected = ExpectedFollowers(assigned);
   std::vector<CopyId> copies = assigned.copies->must_have;

@@ -91,7 +91,7 @@ void Leader::Write(Request& request, const ShardAssignment& assigned, uint64_t t
   absl::StatusOr<std::string> answer = copy_.Execute(
       request.slot, request.data,
       {timed ? RecordHeader::Form::kTimed : RecordHeader::Form::kPlain, time, request.id});
-  window_.OnWritten(request.data.size());
+  window_.OnWritten(std::max(request.data.size(), copy_.disk().last_change_bytes()));
   waiters_.OnChange(request.slot);
   if (answer.ok()) grants_.OnWritten(copy_.log().end().offset, request.slot, request.data, *answer);
   if (!answer.ok() && copy_.health().ok()) {

@@ -23,6 +23,7 @@ ShardReplica::ShardReplica(ServiceContext& context, StateMachine* machine, Joint
             context.options().max_remembered_bytes),
       turn_(joint != nullptr ? &joint->pass() : nullptr) {
   copy_.machine().calls().Watch(context.ports().calls, [&context] { context.NoteHeld(); });
+  copy_.disk().ShareRoom(context.process().disk);
 }
 
 absl::Status ShardReplica::CheckData(const ShardAssignment& assigned) const {
