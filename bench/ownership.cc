@@ -107,13 +107,13 @@ int Token(int argc, char** argv) {
 }
 
 int Member(bool waits, int argc, char** argv) {
-  const absl::StatusOr<ServerOptions> server = ServerOptions::FromCommandLine(argc, argv);
-  if (!server.ok()) return Fail(server.status());
+  const absl::StatusOr<Group::Options> read = Group::Options::FromCommandLine(argc, argv);
+  if (!read.ok()) return Fail(read.status());
   const auto say = [](int slots) {
     std::printf("%.6f %d\n", Seconds(), slots);
     std::fflush(stdout);
   };
-  Group::Options options{*server};
+  Group::Options options = *read;
   options.grants.wait_for_leases = waits;
   options.grants.gained = [say](const Grant& grant) { say(grant.slots.Count()); };
   options.grants.lost = [say](const Grant& grant) { say(-grant.slots.Count()); };

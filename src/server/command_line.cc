@@ -115,9 +115,8 @@ class ArgumentReader {
     ServerOptions& server = options_.server;
     server.host = own->host;
     server.port = own->port;
-    if (IsLoopback(own->host) || own->host == "localhost") server.node = Options::Loopback();
-    if (group_) server.node.node_timeout = Options::ForGroup().node_timeout;
-    server.default_node_timeout = server.node.node_timeout;
+    const bool loopback = IsLoopback(own->host) || own->host == "localhost";
+    if (!group_) server.node = loopback ? Options::Loopback() : Options::Lan();
     return absl::OkStatus();
   }
 

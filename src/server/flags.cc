@@ -54,7 +54,6 @@ absl::Status TakeHostname(FlagText value, Group::Options& options) {
 
 absl::Status TakeNodeTimeout(FlagText value, Group::Options& options) {
   absl::Duration& timeout = options.server.node.node_timeout;
-  options.server.default_node_timeout = absl::ZeroDuration();  // Which no node_timeout equals.
   return NeedsUnless(absl::ParseDuration(value, &timeout) && timeout >= absl::Milliseconds(1) &&
                          timeout < absl::InfiniteDuration(),
                      "a finite time of at least 1ms with its unit, such as 2s or 2000ms");
@@ -145,7 +144,7 @@ constexpr Flag kServerFlags[] = {
     {"--copies", "N", "the copies of each shard's data (3; without seeds 2)", kNoUse,
      [](FlagText value, Group::Options& options) {
        absl::Status taken =
-           TakeNumber(value, "a number of copies", 1, INT_MAX, options.server.copies);
+           TakeNumber(value, "a number of copies", 1, INT_MAX, options.server.copies.emplace());
        options.server.copies_with_seeds = options.server.copies;
        return taken;
      }},

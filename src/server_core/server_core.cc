@@ -8,6 +8,7 @@
 #include "base/status_macros.h"
 #include "clusterkit/service/report.h"
 #include "node/bootstrap/seeds.h"
+#include "server_core/settings.h"
 #include "service/context.h"
 #include "service/single/founding.h"
 #include "service/single/guest_ports.h"
@@ -55,7 +56,8 @@ absl::Status ServerCore::StartService(Contacts contacts,
   CLUSTERKIT_RETURN_IF_ERROR(
       service_->Start(node_, {options_.listen_host.value_or(options_.host), options_.copies_port}));
   // Other founders take a node with a port for one that has told whether it is a founder.
-  if (!contacts.founders.empty()) service_->Join(std::move(contacts.founders), options_.copies);
+  if (!contacts.founders.empty())
+    service_->Join(std::move(contacts.founders), CopiesOfFounders(options_));
   if (contacts.seeds) CLUSTERKIT_RETURN_IF_ERROR(service_->Join(*std::move(contacts.seeds)));
   Options announced = node_->options();
   announced.details.metadata[Service::kCopiesPort] = absl::StrCat(copies_port());

@@ -9,21 +9,16 @@ Service::Seeds SeedsOf(const ServerOptions& options) {
   for (const Endpoint& seed : options.seeds) seeds.buses.push_back(BusOf(seed));
   seeds.expect = options.expect;
   seeds.bootstrap = options.bootstrap;
-  if (options.copies != ServerOptions().copies) seeds.copies = options.copies;
-  seeds.copies = options.copies_with_seeds.value_or(seeds.copies);
+  seeds.copies = options.copies_with_seeds.value_or(options.copies.value_or(seeds.copies));
   return seeds;
 }
 
 ServerOptions ForGroup(ServerOptions options) {
-  const Options usual = Options::ForGroup();
   Options& node = options.node;
-  const bool chosen = node.group || node.node_timeout != options.default_node_timeout.value_or(
-                                                             Options().node_timeout);
-  if (!chosen) node.node_timeout = usual.node_timeout;
   node.quick_detection = node.QuickDetection();
   node.group = node.use_record = true;
   node.safe_writes = node.require_full_coverage = node.allow_replica_migration = false;
-  node.voting = usual.voting;
+  node.voting = Options::ForGroup().voting;
   options.serve_clients = true;
   return options;
 }
@@ -38,10 +33,8 @@ Options NodeOptionsOf(const ServerOptions& options) {
   if (node.group) return node;
   node.details.metadata[Service::kCopiesPort] = std::to_string(0);  // Not known yet.
   node.safe_writes = true;
-  if (!node.quick_detection && node.node_timeout == options.default_node_timeout)
-    node.quick_detection = node.crash_evidence_grace == absl::ZeroDuration();
   // With a single copy there is none to wait for.
-  const int copies = options.seeds.empty() ? options.copies : SeedsOf(options).copies;
+  const int copies = options.seeds.empty() ? CopiesOfFounders(options) : SeedsOf(options).copies;
   node.min_copies = std::min(node.min_copies, std::max(1, copies));
   if (!options.seeds.empty()) node.min_copies_rises = true;
   if (node.voting == Voting::kWithSlots) node.voting = Voting::kAlways;

@@ -16,13 +16,16 @@ inline Endpoint BusOf(const Endpoint& client) {
   return {client.host, static_cast<uint16_t>(client.port + kBusAbove)};
 }
 
+// For a cluster without seeds.
+inline int CopiesOfFounders(const ServerOptions& options) { return options.copies.value_or(2); }
+
 // For Service::Join. The result is not checked, and has no `look_up`.
 Service::Seeds SeedsOf(const ServerOptions& options);
 
 // For Node::Start.
 Options NodeOptionsOf(const ServerOptions& options);
 
-// The options of a Group's member: those of Options::ForGroup(), but for the program's own choices.
+// The options of a Group's member: the program's, with those that each group needs.
 ServerOptions ForGroup(ServerOptions options);
 
 }  // namespace clusterkit

@@ -8,6 +8,7 @@
 
 #include "model/guest.h"
 #include "server_core/certificates.h"
+#include "server_core/settings.h"
 
 namespace clusterkit {
 namespace {
@@ -189,7 +190,7 @@ Overview OverviewOf(Node& node, const Service::Status& status, const ServiceRepo
   overview.set_self(view->self().id.ToHex());
   overview.set_cluster_name(node.options().cluster_name);
   overview.set_node_timeout_ms(WholeMs(node.options().node_timeout));
-  overview.set_copies(static_cast<uint32_t>(options.copies));
+  overview.set_copies(static_cast<uint32_t>(CopiesOfFounders(options)));
   overview.set_min_copies(static_cast<uint32_t>(node.options().min_copies));
   int voters_online = 0;
   for (const NodeStatus& known : node.Status().nodes) {

@@ -73,6 +73,15 @@ TEST_CASE("A shorter timeout leaves quick detection on, in a service and in a gr
   CHECK_FALSE(NodeOptionsOf(fields).QuickDetection());
 }
 
+TEST_CASE("A timeout counts also if it equals a default") {
+  Group::Options member;
+  CHECK(ForGroup(member.server).node.node_timeout == absl::Milliseconds(2500));
+  member.server.node.node_timeout = absl::Seconds(15);
+  CHECK(ForGroup(member.server).node.node_timeout == absl::Seconds(15));
+  CHECK(NodeOptionsOf(*FromWords({"10.0.0.1:7001"})).quick_detection ==
+        NodeOptionsOf(*FromWords({"10.0.0.1:7001", "--node-timeout=15s"})).quick_detection);
+}
+
 TEST_CASE("Switches take a value, and a host to listen at is written as in an address") {
   const auto read = [](const char* flag) {
     const auto options = FromWords({"7001", flag});
@@ -176,12 +185,14 @@ TEST_CASE("A command line names seeds, with three copies unless it says otherwis
   CHECK(CheckedSeeds({named.buses, named.expect, named.copies})->expect == 3);
   const auto two = SeedBuses(*FromWords({"7001", "--copies=2", "--seeds=7001", "--expect=5"}));
   CHECK((two->copies == 2 && two->expect == 5));
-  CHECK(FromWords({"7001", "7001"})->copies == 2);
+  CHECK(CopiesOfFounders(*FromWords({"7001", "7001"})) == 2);
   ServerOptions fields;
   fields.seeds = {{"127.0.0.1", 7001}};
   CHECK(SeedBuses(fields)->copies == 3);
-  fields.copies = 5;
-  CHECK(SeedBuses(fields)->copies == 5);
+  for (const int copies : {2, 5}) {
+    fields.copies = copies;
+    CHECK(SeedBuses(fields)->copies == copies);
+  }
 }
 
 TEST_CASE("Seeds that cannot work are refused with the way out") {

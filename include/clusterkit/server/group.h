@@ -89,12 +89,12 @@ class Group : public GroupHandle {
     // The member's address, TLS, log and other settings that a group shares with a Server.
     // - `seeds` is required. The member finds its group at these addresses.
     // - Of `service`, only `on_notice` and `placement.weight` have an effect.
-    // - If the node timeout still has a Server's default, the group uses 2.5 s instead, which is
-    //   the value of Options::ForGroup().
+    // - The node timeout is 2.5 s by default. If you assign a whole ServerOptions, begin with
+    //   ServerOptions::ForGroup() to keep that.
     // - Clients may ask who owns a key. The answer includes the owner's `node.details.metadata`.
     // - With `handle_signals`, SIGTERM and SIGINT call Stop() on every Group of the process that
     //   has this option, until the last such Group is destroyed.
-    ServerOptions server = {};
+    ServerOptions server = ServerOptions::ForGroup();
     // The callbacks for gained and lost slots, and the timeout of a planned move.
     GrantHandlers grants = {};
     // Is called with each new shared configuration. See Ownership::on_config.

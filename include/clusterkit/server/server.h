@@ -60,6 +60,9 @@ struct ServerOptions {
   // the usage. Returns Cancelled if --help was given, with the usage as the message.
   static absl::StatusOr<ServerOptions> FromCommandLine(int argc, const char* const* argv);
 
+  // The defaults of a group's member, which differ in the node timeout: see Options::ForGroup().
+  static ServerOptions ForGroup();
+
   // Where clients and other nodes reach this one. Nodes talk on a port 10000 above, so that `port`
   // is at most 55535. A wildcard such as 0.0.0.0 is refused: it belongs in `listen_host`.
   std::string host = "127.0.0.1";
@@ -76,9 +79,9 @@ struct ServerOptions {
   // commas. With neither founders nor seeds, an operator places this node by the functions of
   // node().
   std::vector<Endpoint> founders;
-  // The number of copies of each shard's data in that older mode. With seeds, see
-  // `copies_with_seeds`.
-  int copies = 2;
+  // The number of copies of each shard's data in that older mode, where unset means 2. With seeds,
+  // see `copies_with_seeds`.
+  std::optional<int> copies = std::nullopt;
   // Connections of clients at a time. More are told REFUSED, and closed. Half of the files that the
   // process may open (ulimit -n) are kept for other uses, such as other nodes, whatever this says.
   // A client that has Options::max_link_queue_bytes of answers to read is hung up on.
@@ -119,7 +122,7 @@ struct ServerOptions {
   // unless the node and all seeds have loopback addresses and the node keeps no data on disk.
   std::optional<BootstrapMode> bootstrap = std::nullopt;
   // The number of copies of each shard's data, counting the primary, in a cluster that bootstraps
-  // from seeds. 1 or more. Unset means 3, or the value of `copies` if that is not 2.
+  // from seeds. 1 or more. Unset means `copies`, or 3 if that is unset too.
   std::optional<int> copies_with_seeds = std::nullopt;
   // Nodes of one zone may fail together, so voters are spread over the zones, and with seeds the
   // copies of a shard are. It becomes NodeDetails::kZone: at most 512 bytes of UTF-8 without
@@ -154,9 +157,6 @@ struct ServerOptions {
   // Whether `on_event` hears the batches of a slot move merged: the first at once, and the others
   // up to 10 s late, but before any other event. So a move takes a few lines of a log.
   bool fold_moves = false;
-  // FromCommandLine() notes its own choice of Options::node_timeout here. While `node` has that
-  // value, the program counts as having chosen none, and a Group takes its own default.
-  std::optional<absl::Duration> default_node_timeout = std::nullopt;
   // Without `client_security`, clients and lines of text are admitted from this machine only.
   // True: whoever reaches `port` may read and write all data. Options::open_bus implies it.
   bool open_clients = false;
@@ -173,6 +173,12 @@ struct ServerOptions {
   std::function<void(const LogLine&)> on_log = nullptr;
   LogLevel log_level = LogLevel::kInfo;  // Lines below this level are left out.
 };
+
+inline ServerOptions ServerOptions::ForGroup() {
+  ServerOptions options;
+  options.node.node_timeout = Options::ForGroup().node_timeout;
+  return options;
+}
 
 // But for StateMachines::ApplyThreads and the waits for disks, everything lives on the thread that
 // calls Start() and Run(). docs/process.md tells of descriptors, signals, fork() and exit().

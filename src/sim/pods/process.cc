@@ -12,7 +12,7 @@ namespace clusterkit::sim {
 
 ServerOptions OptionsOfPod(const PodSetup& setup, const Pod& pod) {
   const std::string application = pod.app == 0 ? "billing" : "reports";
-  ServerOptions options;
+  ServerOptions options = ServerOptions::ForGroup();
   options.host = pod.address;
   options.port = PodWorld::kPort;
   options.seeds = {{setup.alike ? "workers" : application, PodWorld::kPort}};

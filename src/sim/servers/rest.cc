@@ -101,7 +101,7 @@ std::string WhyGuestsNotAtRest(Deployment& all, const std::vector<Name>& running
       hosts.insert(name);
   }
   const std::shared_ptr<const ClusterView> view = all.cluster.node(running.front()).view();
-  const auto copies = static_cast<size_t>(all.site(running.front()).options.copies);
+  const auto copies = static_cast<size_t>(CopiesOfFounders(all.site(running.front()).options));
   size_t guests = 0;
   for (const NodeView* owner : view->slot_owners()) {
     std::set<Name> ordinary, holders;

@@ -84,7 +84,7 @@ absl::Status ReadNumbers(const Command& command, ServerSetup& setup) {
   read("nodes", setup.nodes, 1, 10);
   read("zones", setup.zones, 0, 10);
   read("min-zones", service.placement.min_zones, 1, 2);
-  read("copies", setup.options.copies, 1, 10);
+  if (command.named().contains("copies")) read("copies", setup.options.copies.emplace(), 1, 10);
   read("shards", service.placement.shards, 1, PlacementOptions::kMaxShards);
   read("sync-threads", setup.sync_threads, 1, 256);
   read("apply-threads", setup.apply_threads, 1, 256);
@@ -92,7 +92,6 @@ absl::Status ReadNumbers(const Command& command, ServerSetup& setup) {
   read("remembered-bytes", service.max_remembered_bytes, 1, INT64_MAX);
   read("restore", setup.restored_bytes, 2, 1 << 20);
   read("drift", setup.drift_ppm, 0, 10000);
-  if (command.named().contains("copies")) setup.options.copies_with_seeds = setup.options.copies;
   return status;
 }
 
@@ -150,6 +149,8 @@ absl::StatusOr<ServerSetup> ReadServerSetup(const std::string& line,
   if (setup.group && setup.founders) return absl::InvalidArgumentError("a group has no founders");
   if (setup.group && setup.restored_bytes > 0)
     return absl::InvalidArgumentError("a group has no data to restore");
+  if (setup.group && !command.named().contains("node-timeout"))
+    setup.options.node.node_timeout = Options::ForGroup().node_timeout;
   if (setup.group) setup.options = ForGroup(setup.options);
   if (const std::string reads = command.Named("reads", ""); !reads.empty()) {
     setup.options.service.reads = reads == "lease"  ? ReadMode::kByLease
