@@ -66,6 +66,8 @@ class ServeLease {
   void ExtendEach(const Ends& ends);
   // Control side only. Ends reads_until() alone, until the next Extend.
   void EndReads();
+  // Control side only. Ends all but safe_until(), until the next Extend.
+  void EndExclusion();
   // Control side only. After it Extend has no effect.
   void Revoke();
   // Control side only. Revoke() calls the last `watcher`, before any peer hears of it.

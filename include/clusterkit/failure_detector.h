@@ -32,6 +32,10 @@ class FailureDetector {
   void OnPingSent(const NodeId& peer, Instant now);  // Keeps an older outstanding ping.
   void OnHeard(const NodeId& peer, Instant now);     // Any message that came from it directly.
   void OnPong(const NodeId& peer, Instant now);      // An answer to our ping.
+  // The same as OnHeard, from the run of the peer that has this Hello::incarnation.
+  void OnHeardFrom(const NodeId& peer, uint64_t process, Instant now);
+  // Some process of the peer has begun a link, so the end of earlier links proves nothing.
+  void OnHello(const NodeId& peer);
   // A link of ours to it completed; the evidence against it is void.
   void OnLinkUp(const NodeId& peer);
   // This node votes in the place of another from now on. That node may have heard anybody until
@@ -40,6 +44,9 @@ class FailureDetector {
   void OnVoteTakenOver(Instant now) { vote_taken_over_ = now; }
   // A completed link was broken by the peer (not by us, not by a timeout).
   void OnBrokenByPeer(const NodeId& peer, Instant now);
+  // The peer's system has closed a link of `process`, which would have said goodbye or reset that
+  // link if it could still hold a lease. Counts only if no other process of the peer can hold one.
+  void OnClosedByPeer(const NodeId& peer, uint64_t process, Instant now);
   // The address of the broken link refused a connection. Counts after OnBrokenByPeer, once per
   // 50 ms.
   void OnRefused(const NodeId& peer, Instant now);
@@ -82,7 +89,9 @@ class FailureDetector {
   [[deprecated("use MayServeFor")]] bool SeemsAlive(const NodeId& peer, Instant now) const {
     return MayServeFor(peer, now) > absl::ZeroDuration();
   }
-  // Its link broke and its address refuses connections: the evidence of a dead process.
+  // OnClosedByPeer has counted, and the peer has begun no link since.
+  bool HasClosed(const NodeId& peer) const;
+  // It has closed, and its address has refused two connections since. No lease of it is in use.
   bool ProcessGone(const NodeId& peer) const;
   std::optional<Instant> PingOutstandingSince(const NodeId& peer) const;
   std::optional<Instant> LastPong(const NodeId& peer) const;
@@ -101,6 +110,10 @@ class FailureDetector {
     bool broken = false;  // By the peer; no link has completed since.
     int refusals = 0;
     Instant last_refusal = Instant::InfinitePast();
+    uint64_t process = 0;                           // That was heard last.
+    Instant other_heard = Instant::InfinitePast();  // From an earlier one that has not closed.
+    uint64_t closed = 0;                            // The last process that has closed a link.
+    std::optional<int> refusals_since_close;        // Empty: a link has begun since.
     bool InDoubt() const { return ping_sent.has_value() || broken; }
   };
   using Reports = absl::btree_map<NodeId, Instant>;  // At most one per voter that reported.

@@ -37,6 +37,8 @@ inline constexpr uint64_t kSupportedFeatures =
     kFeatureDigestHeartbeat | kFeatureNodeDetails | kFeatureVoting;
 // The sender has Options::group. Both ends of a link must agree in this.
 inline constexpr uint64_t kFeatureGroup = uint64_t{1} << 6;
+// While the sender may hold a lease, it closes a link only after a goodbye or by a reset.
+inline constexpr uint64_t kFeatureResets = uint64_t{1} << 30;
 
 // What a node with seeds says in its hello, so that nodes of two applications do not join.
 struct SeedGreeting {

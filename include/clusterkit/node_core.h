@@ -111,6 +111,8 @@ class NodeCore {
   // The socket addresses of a link: see Transport::SocketOf. Call it, if they are known, before
   // OnLinkUp, or for an accepted link before its first frame.
   virtual void OnSocket(LinkId link, const Endpoint& local, const Endpoint& remote) = 0;
+  // Call it before the first link, if Transport::UseResets holds and Ready::resets is obeyed.
+  virtual void PromiseResets() = 0;
   // A dial succeeded.
   virtual void OnLinkUp(LinkId link, Instant now) = 0;
   // A dial failed or a link ended. Once per link; unknown links are ignored.

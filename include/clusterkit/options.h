@@ -54,9 +54,10 @@ struct Options {
   std::optional<absl::Duration> ping_interval;
 
   // A link that the peer broke, followed by refused reconnects to the same address, is taken as
-  // the death of its process: PFAIL at once instead of after node_timeout. A link whose two ends
-  // see different socket addresses, as through a proxy, proves nothing. Switch off where a firewall
-  // refuses connections on behalf of live nodes.
+  // the death of its process: PFAIL at once instead of after node_timeout. Its lease ends early
+  // only if its system has closed the link in good order: see Transport::UseResets. A link whose
+  // two ends see different socket addresses, as through a proxy, proves nothing. Switch off behind
+  // a transparent proxy, which keeps both addresses and both ports.
   bool crash_evidence = true;
   // Extra wait between the evidence and PFAIL, for hosts whose supervisor restarts them quickly.
   absl::Duration crash_evidence_grace = absl::ZeroDuration();

@@ -55,6 +55,7 @@ struct Ready {
   std::shared_ptr<const ClusterView> view;  // Null if unchanged.
   std::vector<StampedEvent> events;         // After the view they speak of.
   std::vector<RecordEvent> record_events = {};  // After `events`.
+  std::vector<LinkId> resets = {};  // Those of `hangups` that need Transport::Reset.
 
   bool empty() const {
     return trace.empty() && dials.empty() && prompt.empty() && hangups.empty() && !save &&

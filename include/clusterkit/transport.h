@@ -62,6 +62,14 @@ class Transport {
   virtual size_t QueuedBytes(LinkId) const { return 0; }
   // Ends the link without a callback, after what is queued was sent if that takes no waiting.
   virtual void Close(LinkId link) = 0;
+  // A node calls this before Listen(). A transport that returns true promises two things from then
+  // on. It reports kClosed only for a link that the peer's system has closed in good order. And its
+  // own peers see such an end only after Shutdown(), after the end of the process, or after a
+  // Close() that has sent all frames; it ends any other link by a reset. With a transport that
+  // returns false, the successor of a crashed node waits for that node's lease.
+  virtual bool UseResets() { return false; }
+  // Ends the link like Close(), but so that the peer cannot see kClosed. Sent frames may be lost.
+  virtual void Reset(LinkId link) { Close(link); }
   // Stops accepting and closes every link without a callback. No handler call follows.
   virtual void Shutdown() = 0;
 };

@@ -131,6 +131,9 @@ enum class LinkDownCause : uint8_t {
   // One end does not trust the other, or they speak different protocols. Says nothing about whether
   // the peer is alive.
   kUntrusted,
+  // The peer's system has closed an established link in good order (TCP's FIN), and has not reset
+  // it. Only a transport that can tell reports this instead of kReset: see Transport::UseResets.
+  kClosed,
 };
 
 // Host is a literal address or a name, as the transport understands it; empty means unknown.

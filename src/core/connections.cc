@@ -64,6 +64,8 @@ void Connections::Close(LinkId id) {
   Link* link = links_.Find(id);
   if (link == nullptr) return;
   ready_.hangups.push_back(id);
+  // The peer takes an orderly end without a goodbye for the end of this node's leases.
+  if (!process_.gone && !link->said_goodbye) ready_.resets.push_back(id);
   const bool ready_outbound = link->outbound && link->phase == Link::Phase::kReady;
   const std::optional<NodeId> peer = link->peer ? link->peer : link->target;
   const bool outbound = link->outbound;
@@ -108,6 +110,7 @@ void Connections::Refuse(LinkId id, Goodbye goodbye) {
     Emit(PeerRefused{PeerName(link), goodbye.reason, goodbye.text});
   }
   Say(id, std::move(goodbye));
+  links_.Find(id)->said_goodbye = !options_.redis_peers;  // Redis's bus drops a goodbye.
   Close(id);
 }
 
@@ -162,6 +165,11 @@ void Connections::ResetDeaf() {
 
 // Records what the end of a link proves about the peer, and schedules the next dial.
 std::optional<NodeId> Connections::NoteEnd(const Link& link, LinkDownCause cause) {
+  if (cause == LinkDownCause::kClosed && link.close_is_proof && link.peer) {
+    detector_.OnClosedByPeer(*link.peer, link.incarnation, now_);
+    // Only refusals from now on count, and the dials may be in their backoff.
+    if (!link.outbound && !links_.HasOutbound(*link.peer)) WantDial(*link.peer, /*at_once=*/true);
+  }
   if (!link.outbound) return std::nullopt;
   if (link.phase == Link::Phase::kDialing) membership_.OnDialFailed(link.id);
   const std::optional<NodeId> peer = link.peer ? link.peer : link.target;
@@ -170,7 +178,8 @@ std::optional<NodeId> Connections::NoteEnd(const Link& link, LinkDownCause cause
     gossip_.OnLinkDown(*peer);
     detector_.OnPingSent(*peer, now_);  // The timeout runs although no ping can be sent.
     // A proxy that has ended breaks and refuses links, while the process behind it may live.
-    if (cause == LinkDownCause::kReset && !link.proxied) detector_.OnBrokenByPeer(*peer, now_);
+    const bool by_peer = cause == LinkDownCause::kReset || cause == LinkDownCause::kClosed;
+    if (by_peer && !link.proxied) detector_.OnBrokenByPeer(*peer, now_);
     table_.Edit(*peer).linked = false;
     links_.Erase(link.id);
     WantDial(*peer, /*at_once=*/true);

@@ -94,6 +94,11 @@ void Handshake::OnHello(Link& link, const Hello& hello) {
   }
   if (!link.outbound) SendHello(link, &hello.sender);
   link.proxied = IsProxied(link, hello);
+  // Redis's bus carries neither a socket nor a promise, and Redis itself holds no lease.
+  const bool promised =
+      (hello.features & kFeatureResets) != 0 && link.socket != 0 && link.socket == hello.socket;
+  link.close_is_proof = promised || (options_.redis_peers && !link.proxied);
+  detector_.OnHello(hello.sender);
   link.incarnation = hello.incarnation;
   link.features = hello.features & kSupportedFeatures;
   link.own_host = hello.receiver_host;
@@ -147,6 +152,7 @@ void Handshake::SendHello(const Link& link, const NodeId* dialler) {
   hello.socket = link.socket;
   hello.seeds = seeds_.Greet(link, dialler);
   if (options_.group) hello.features |= kFeatureGroup;
+  if (process_.resets) hello.features |= kFeatureResets;
   connections_.Say(link.id, std::move(hello));
 }
 

@@ -75,6 +75,7 @@ class NodeCore::Impl final : public NodeCore, private record::SeedPort {
   const Options& options() const override { return process_.options; }
   LinkId OnAccept(const std::string& peer_host, Instant now) override;
   void OnSocket(LinkId id, const Endpoint& local, const Endpoint& remote) override;
+  void PromiseResets() override { process_.resets = true; }
   void OnLinkUp(LinkId id, Instant now) override;
   void OnLinkDown(LinkId id, LinkDownCause cause, Instant now) override;
   void OnStranger(const std::string& peer_host, const absl::Status& why, Instant now) override;

@@ -85,7 +85,7 @@ void Inbox::OnMessage(Link& link, const Message& message) {
   }
   if (const std::string* probe = ProbeIn(message)) return decider_->OnProbe(link, *probe);
   if (!decider_->Hears(link, message)) return PassOver(link, FrameRefusal::kImplausibleEpoch);
-  detector_.OnHeard(header.sender, now_);
+  detector_.OnHeardFrom(header.sender, link.incarnation, now_);
   if (!link.outbound) membership_.OnSpokenTo(header.sender);
   epoch_.Follow(GreatestEpochIn(message), options_.HandshakeTimeout(), now_);
   decider_->OnHeader(link, message, NoteFacts(link, header));

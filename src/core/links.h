@@ -44,6 +44,9 @@ struct Link {
   std::string local_host;
   uint64_t socket = 0;
   bool proxied = false;  // The two ends see different addresses.
+  // If the link ends as LinkDownCause::kClosed and without a goodbye, the peer holds no lease.
+  bool close_is_proof = false;
+  bool said_goodbye = false;  // This node has.
   // Digests of the last full claim and of the last details sent on it.
   std::optional<uint64_t> claim_sent, details_sent;
 };

@@ -49,6 +49,7 @@ struct Process {
   std::shared_ptr<const record::OwnerReport> owner = nullptr;  // Of a member of a group.
   Instant began = now;
   bool began_empty = false;  // The process has found no stored state.
+  bool resets = false;       // See NodeCore::PromiseResets.
   uint64_t token_floor = options.token_floor.value_or(0);
 
   // For tokens. See Options::token_floor.

@@ -64,10 +64,14 @@ void ServeLease::ExtendEach(const Ends& ends) {
 
 void ServeLease::EndReads() { reads_until_ns_.store(INT64_MIN, std::memory_order_release); }
 
-void ServeLease::Revoke() {
-  revoked_ = true;
+void ServeLease::EndExclusion() {
   EndReads();
   until_ns_.store(INT64_MIN, std::memory_order_release);
+}
+
+void ServeLease::Revoke() {
+  revoked_ = true;
+  EndExclusion();
   safe_until_ns_.store(INT64_MIN, std::memory_order_release);
   if (watcher_) watcher_();
 }

@@ -348,6 +348,8 @@ std::string_view Describe(LinkDownCause cause) {
       return "local";
     case LinkDownCause::kUntrusted:
       return "untrusted";
+    case LinkDownCause::kClosed:
+      return "closed";
   }
   return "unknown";
 }

@@ -116,6 +116,7 @@ class Node::Impl final : public Transport::Handler, public Pump::Source {
     const Options& options = core_->options();
     CLUSTERKIT_RETURN_IF_ERROR(deps_.dialect->OnOptions(options));
     deps_.dialect->OnView(first.view);
+    if (deps_.transport->UseResets()) core_->PromiseResets();
     CLUSTERKIT_RETURN_IF_ERROR(
         deps_.transport->Listen(options.bus_listen.value_or(options.bus), this));
     if (std::string text = deps_.store->LoadWarning(); !text.empty()) pump_->Warn(std::move(text));

@@ -124,7 +124,8 @@ void Pump::Accept(Ready batch) {
   }
   Send(batch.prompt);
   for (LinkId link : batch.hangups) {
-    ports_.transport->Close(link);
+    const bool resets = std::ranges::contains(batch.resets, link);
+    resets ? ports_.transport->Reset(link) : ports_.transport->Close(link);
     ports_.dialect->OnClosed(link);
   }
   if (batch.save) {

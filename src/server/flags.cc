@@ -103,8 +103,8 @@ constexpr char kHelpOfOpenClients[] =
     "--open-bus, only clients on this machine are admitted";
 constexpr char kHelpOfNoOperators[] = "refuse clusterkit-ctl";
 constexpr char kHelpOfNoCrashEvidence[] =
-    "do not take a refused connection as proof of a crash; pass this if a\n"
-    "firewall rejects connections";
+    "do not take closed and refused connections as proof of a crash; pass\n"
+    "this behind a transparent proxy";
 
 constexpr Flag kServerFlags[] = {
     {"--seeds", "ADDRESS,...", "some nodes, or a DNS name of all; this node joins their cluster",

@@ -64,7 +64,16 @@ void NetTransport::Close(LinkId link) {
   if (found == links_.end()) return;
   const auto [id, side] = found->second;
   links_.erase(found);
-  network_->CloseEnd(id, side, false);
+  // A link that has failed may have dropped frames.
+  const bool failed = network_->Find(id)->ends[side].state == Network::End::State::kFailing;
+  using Kind = Network::Segment::Kind;
+  network_->CloseEnd(id, side, resets_ && failed ? Kind::kReset : Kind::kClose);
+}
+
+void NetTransport::Reset(LinkId link) {
+  const auto found = links_.extract(link);
+  if (found.empty()) return;
+  network_->CloseEnd(found.mapped().first, found.mapped().second, Network::Segment::Kind::kReset);
 }
 
 void NetTransport::Shutdown() { Die(false); }
@@ -74,7 +83,9 @@ void NetTransport::Die(bool silently) {
   dead_ = true;
   if (listening_) network_->listeners_.erase(*listening_);
   for (const auto& [link, end] : std::exchange(links_, {})) {
-    network_->CloseEnd(end.first, end.second, silently);
+    using Kind = Network::Segment::Kind;
+    const Kind last = network_->HasUnread(end.first, end.second) ? Kind::kReset : Kind::kClose;
+    network_->CloseEnd(end.first, end.second, silently ? std::nullopt : std::optional(last));
   }
   // Bytes that waited for the process must meet its closed end.
   ReleaseHeld();

@@ -126,10 +126,10 @@ void Network::OnScheduled(uint64_t what, uint64_t which) {
       Deliver(id, 1);
       break;
     case Action::kReset:
-      Fail(id, *c, 0, LinkDownCause::kReset);
+      OnReset(id, *c, 0);
       break;
     case Action::kReset1:
-      Fail(id, *c, 1, LinkDownCause::kReset);
+      OnReset(id, *c, 1);
       break;
     case Action::kDown:
       NotifyDown(id, *c, 0);
@@ -287,8 +287,9 @@ bool Network::Hand(ConnId id, Connection& c, int side) {
       }
       break;
     case Segment::Kind::kClose:
+    case Segment::Kind::kReset:
       c.pipes[1 - side].Clear();
-      Fail(id, c, 1 - side, LinkDownCause::kReset);
+      Fail(id, c, 1 - side, CauseOfEnd(to, kind));
       break;
   }
   return true;
@@ -300,7 +301,7 @@ void Network::HandAccept(ConnId id, Connection& c, NetTransport& listener) {
   end.owner = &listener;
   const LinkId link = listener.handler_->OnAccept(OriginOf(id, c, 1).host);
   if (listener.dead_) {
-    CloseEnd(id, 1, false);
+    CloseEnd(id, 1, Segment::Kind::kClose);
     return;
   }
   end.link = link;
@@ -329,18 +330,36 @@ absl::Status Network::Inject(NetTransport& from, HostId to, std::string frame) {
 // --- Ending ----------------------------------------------------------------------------------
 
 // The owner has forgotten the link. What it sent before goes ahead of the close.
-void Network::CloseEnd(ConnId id, int side, bool silently) {
+void Network::CloseEnd(ConnId id, int side, std::optional<Segment::Kind> last) {
   Connection* c = Find(id);
   if (c == nullptr) return;
   c->ends[side].state = End::State::kClosed;
   c->ends[side].owner = nullptr;
-  if (silently) {
+  if (!last) {
     c->pipes[side].Clear();
     if (c->ends[1].state == End::State::kNone) c->ends[1].state = End::State::kClosed;
   } else if (c->established) {
-    Push(id, *c, side, Segment::Kind::kClose, {});
+    Push(id, *c, side, *last, {});
   }
   FreeIfDone(id);
+}
+
+bool Network::HasUnread(ConnId id, int side) {
+  const Pipe& pipe = Find(id)->pipes[1 - side];
+  return !pipe.empty() && pipe.blocked_since_ns < 0 &&
+         pipe.queue[pipe.head].arrives_ns < scheduler_->now_ns();
+}
+
+LinkDownCause Network::CauseOfEnd(const End& end, Segment::Kind last) {
+  const bool tells = end.owner != nullptr && end.owner->resets_;
+  return tells && last == Segment::Kind::kClose ? LinkDownCause::kClosed : LinkDownCause::kReset;
+}
+
+// The answer of a closed end does not overtake its close.
+void Network::OnReset(ConnId id, Connection& c, int side) {
+  const Pipe& pipe = c.pipes[1 - side];
+  const Segment::Kind next = pipe.empty() ? Segment::Kind::kReset : pipe.queue[pipe.head].kind;
+  Fail(id, c, side, CauseOfEnd(c.ends[side], next));
 }
 
 void Network::Fail(ConnId id, Connection& c, int side, LinkDownCause cause) {
@@ -391,7 +410,8 @@ void Network::NotifyDown(ConnId id, Connection& c, int side) {
   end.owner = nullptr;
   // After a timeout the other end is left waiting: its next bytes meet a reset.
   const bool tells = cause == LinkDownCause::kOverflow || cause == LinkDownCause::kLocal;
-  if (tells && c.established) Push(id, c, side, Segment::Kind::kClose, {});
+  if (tells && c.established)
+    Push(id, c, side, owner.resets_ ? Segment::Kind::kReset : Segment::Kind::kClose, {});
   FreeIfDone(id);
   owner.handler_->OnLinkDown(link, cause, absl::UnavailableError("the link ended"));
 }

@@ -9,8 +9,9 @@
 //  - Bytes for an end that is closed are answered by a reset (kReset).
 //  - A stopped process: its kernel completes handshakes (up to a backlog) and keeps bytes; the
 //    process sees all of it when it goes on.
-//  - A dead process: its kernel closes its links, which its peers see as kReset, in order after
-//    what was sent before. A dead machine says nothing.
+//  - A dead process: its kernel closes its links, in order after what was sent before. It resets
+//    those with unread bytes. A dead machine says nothing.
+//  - Only a transport that uses resets tells a close (kClosed) from a reset.
 
 #ifndef CLUSTERKIT_SRC_SIM_NETWORK_H_
 #define CLUSTERKIT_SRC_SIM_NETWORK_H_
@@ -63,6 +64,8 @@ class NetTransport : public Transport {
   std::string LocalHost(LinkId link) const override;
   std::optional<LinkAddresses> SocketOf(LinkId link) const override;
   void Close(LinkId link) override;
+  bool UseResets() override { return resets_ = true; }
+  void Reset(LinkId link) override;
   void Shutdown() override;
   bool ProvesPeers() const override { return true; }  // This network has no strangers.
 
@@ -85,7 +88,7 @@ class NetTransport : public Transport {
   Handler* handler_ = nullptr;
   std::optional<Endpoint> listening_;
   absl::btree_map<LinkId, std::pair<ConnId, int>> links_;  // Connection and our side of it.
-  bool paused_ = false, dead_ = false;
+  bool paused_ = false, dead_ = false, resets_ = false;
   int backlog_ = 0;                                // Connections nobody has accepted yet.
   std::vector<std::pair<uint64_t, ConnId>> held_;  // Events that wait for the process to go on.
 };
@@ -141,7 +144,7 @@ class Network final : public Scheduler::Target {
 
   // What travels in one direction: frames, and the marks around them.
   struct Segment {
-    enum class Kind : uint8_t { kAccept, kFrame, kClose } kind = Kind::kFrame;
+    enum class Kind : uint8_t { kAccept, kFrame, kClose, kReset } kind = Kind::kFrame;
     int64_t arrives_ns = 0;
     std::string bytes;
   };
@@ -217,7 +220,11 @@ class Network final : public Scheduler::Target {
   void ReleaseStalled();
 
   // Ending.
-  void CloseEnd(ConnId id, int side, bool silently);
+  // `last` is what the peer gets, if anything.
+  void CloseEnd(ConnId id, int side, std::optional<Segment::Kind> last);
+  bool HasUnread(ConnId id, int side);
+  static LinkDownCause CauseOfEnd(const End& end, Segment::Kind last);
+  void OnReset(ConnId id, Connection& c, int side);
   void Fail(ConnId id, Connection& c, int side, LinkDownCause cause);
   void SendReset(ConnId id, Connection& c, int side);
   void Break(ConnId id, Connection& c, int first_side);

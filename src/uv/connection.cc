@@ -1,5 +1,9 @@
 #include "uv/connection.h"
 
+#include <netinet/in.h>
+#include <netinet/tcp.h>
+#include <sys/socket.h>
+
 #include <algorithm>
 #include <optional>
 #include <utility>
@@ -98,7 +102,26 @@ void Connection::OnRead(ssize_t size) {
   const int error = write_error_ != 0 ? write_error_ : static_cast<int>(size);
   input_ended_ = true;
   if (error == UV_EOF && owner_->OnEndOfInput(link_)) return;
-  owner_->OnBroken(link_, CauseOf(error), absl::UnavailableError(uv_strerror(error)));
+  const bool closed = error == UV_EOF && limits_.resets && HasGotFin();
+  owner_->OnBroken(link_, closed ? LinkDownCause::kClosed : CauseOf(error),
+                   absl::UnavailableError(uv_strerror(error)));
+}
+
+// A read also finds the end of the file after a reset, once another call has taken the error.
+bool Connection::HasGotFin() const {
+  uv_os_fd_t fd = -1;
+  tcp_info info{};
+  socklen_t size = sizeof info;
+  return uv_fileno(reinterpret_cast<const uv_handle_t*>(socket_), &fd) == 0 &&
+         getsockopt(fd, IPPROTO_TCP, TCP_INFO, &info, &size) == 0 &&
+         info.tcpi_state == TCP_CLOSE_WAIT;
+}
+
+void Connection::PrepareReset() {
+  uv_os_fd_t fd = -1;
+  if (owner_ == nullptr || uv_fileno(reinterpret_cast<uv_handle_t*>(socket_), &fd) != 0) return;
+  const linger at_once{.l_onoff = 1, .l_linger = 0};
+  setsockopt(fd, SOL_SOCKET, SO_LINGER, &at_once, sizeof at_once);
 }
 
 std::string Connection::LocalHost() const {
@@ -235,7 +258,8 @@ void Connection::Report() {
 void Connection::Close() {
   if (owner_ == nullptr) return;
   owner_ = nullptr;
-  if (channel_ != nullptr && queued_bytes_ == 0) {
+  // The peer would end the link at the channel's farewell, before it sees how TCP ends.
+  if (channel_ != nullptr && queued_bytes_ == 0 && !limits_.resets) {
     std::string farewell;
     channel_->End(farewell);
     const uv_buf_t buffer = uv_buf_init(farewell.data(), static_cast<unsigned>(farewell.size()));

@@ -46,6 +46,7 @@ class Connection : public std::enable_shared_from_this<Connection> {
     size_t max_queue_bytes = 0;
     absl::Duration keepalive;
     Framing framing = Framing::kLengthPrefix;
+    bool resets = false;  // See Transport::UseResets.
   };
 
   // Takes a connected or accepted socket over and begins to read. `channel` is ready, or null: then
@@ -67,6 +68,10 @@ class Connection : public std::enable_shared_from_this<Connection> {
   void set_max_queue_bytes(size_t bytes) { limits_.max_queue_bytes = bytes; }
   // Tells the owner of a break that Send() found. After ReportSoon() only.
   void Report();
+  // Makes Close() reset the connection.
+  void PrepareReset();
+  // Whether all frames were handed to the system.
+  bool HasSentAll() const { return queued_bytes_ == 0 && write_error_ == 0 && !broken_; }
   // No call to the owner follows.
   void Close();
 
@@ -78,6 +83,7 @@ class Connection : public std::enable_shared_from_this<Connection> {
   void Start();
   void StartReading();
   void OnRead(ssize_t size);
+  bool HasGotFin() const;
   void Decrypt(std::string_view bytes);
   absl::StatusOr<std::optional<std::string_view>> NextFrame();
   // False: the connection is of no more use.

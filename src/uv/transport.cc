@@ -79,7 +79,8 @@ class Transport::Impl final : public Connection::Owner, public std::enable_share
     found->second.connection->SetReading(reading);
   }
   void KeepHalfClosed(std::function<void(LinkId)> on_end) { on_end_ = std::move(on_end); }
-  void Close(LinkId link);
+  void UseResets() { limits_.resets = true; }
+  void Close(LinkId link, bool reset);
   void Shutdown();
   uint16_t port() const { return listeners_.empty() ? 0 : listeners_.front()->port(); }
 
@@ -250,18 +251,21 @@ void Transport::Impl::Send(LinkId link, std::string frame) {
   found->second.connection->Send(std::move(frame));
 }
 
-void Transport::Impl::Close(LinkId link) {
+void Transport::Impl::Close(LinkId link, bool reset) {
   const auto found = links_.find(link);
   if (found == links_.end()) return;
   const Link closing = std::move(found->second);
   links_.erase(found);
   if (closing.dialer != nullptr) closing.dialer->Cancel();
   if (closing.handshake) handshakes_->Cancel(*closing.handshake);
-  if (closing.connection != nullptr) closing.connection->Close();
+  if (closing.connection == nullptr) return;
+  if (reset || (limits_.resets && !closing.connection->HasSentAll()))
+    closing.connection->PrepareReset();
+  closing.connection->Close();
 }
 
 void Transport::Impl::OnBroken(LinkId link, LinkDownCause cause, const absl::Status& detail) {
-  Close(link);
+  Close(link, /*reset=*/limits_.resets);
   handler_->OnLinkDown(link, cause, detail);
 }
 
@@ -319,7 +323,12 @@ std::optional<Transport::LinkAddresses> Transport::SocketOf(LinkId link) const {
   return impl_->SocketOf(link);
 }
 size_t Transport::QueuedBytes(LinkId link) const { return impl_->QueuedBytes(link); }
-void Transport::Close(LinkId link) { impl_->Close(link); }
+void Transport::Close(LinkId link) { impl_->Close(link, /*reset=*/false); }
+bool Transport::UseResets() {
+  impl_->UseResets();
+  return true;
+}
+void Transport::Reset(LinkId link) { impl_->Close(link, /*reset=*/true); }
 void Transport::Shutdown() { impl_->Shutdown(); }
 void Transport::LimitQueues(size_t max_link_queue_bytes) {
   impl_->LimitQueues(max_link_queue_bytes);

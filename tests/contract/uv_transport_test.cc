@@ -82,6 +82,53 @@ TEST_CASE("frames that arrived before the end of the stream are delivered before
   CHECK(f.handler.FramesOf(link) == std::vector<std::string>{"one", "two"});
 }
 
+TEST_CASE("a transport that uses resets tells a close from a reset") {
+  Fixture f;
+  REQUIRE(f.transport.UseResets());
+  RawSocket peer;
+  const LinkId link = f.Accept(peer);
+  LinkDownCause expected = LinkDownCause::kReset;
+  SECTION("closed") {
+    peer.Close();
+    expected = LinkDownCause::kClosed;
+  }
+  SECTION("reset") { peer.Reset(); }
+  SECTION("reset, which a write of ours finds first") {
+    peer.Reset();
+    f.handler.Call([&] { f.transport.Send(link, "x"); });
+  }
+  f.WaitForDown(link);
+  CHECK(f.handler.FindDown(link)->cause == expected);
+}
+
+TEST_CASE("the peer of a transport that uses resets sees a close only if nothing was held back") {
+  Options options = TransportTestOptions();
+  options.max_link_queue_bytes = size_t{1} << 30;
+  UvTransportsUnderTest test(options);
+  REQUIRE((test.a().UseResets() && test.b().UseResets()));
+  RecordingHandler a, b;
+  REQUIRE(test.a().Listen(test.ListenA(), &a).ok());
+  REQUIRE(test.b().Listen(test.ListenB(), &b).ok());
+  const LinkId dialled{100};
+  b.Call([&] { test.b().Dial(dialled, test.ReachA()); });
+  REQUIRE(test.RunUntil([&] { return !a.accepted.empty() && b.IsUp(dialled); }));
+  const LinkId link = a.accepted[0];
+  LinkDownCause expected = LinkDownCause::kClosed;
+  SECTION("Close") { test.a().Close(link); }
+  SECTION("Shutdown") { test.a().Shutdown(); }
+  SECTION("Reset") {
+    test.a().Reset(link);
+    expected = LinkDownCause::kReset;
+  }
+  SECTION("Close, while frames wait") {
+    while (test.a().QueuedBytes(link) == 0) test.a().Send(link, std::string(10000, 'x'));
+    test.a().Close(link);
+    expected = LinkDownCause::kReset;
+  }
+  REQUIRE(test.RunUntil([&] { return b.FindDown(dialled) != nullptr; }));
+  CHECK(b.FindDown(dialled)->cause == expected);
+}
+
 TEST_CASE("a frame may arrive byte by byte") {
   Fixture f;
   RawSocket peer;

@@ -19,6 +19,7 @@ const char* CauseName(LinkDownCause cause) {
     case LinkDownCause::kOverflow: return "overflow";
     case LinkDownCause::kLocal: return "local";
     case LinkDownCause::kUntrusted: return "untrusted";
+    case LinkDownCause::kClosed: return "closed";
   }
   return "?";
 }

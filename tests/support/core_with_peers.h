@@ -16,6 +16,7 @@
 #include "absl/functional/function_ref.h"
 #include "clusterkit/node_core.h"
 #include "clusterkit/voter_sets.h"
+#include "core/handshake.h"
 #include "support/view_builder.h"
 
 namespace clusterkit {
@@ -93,7 +94,7 @@ class CoreWithPeers {
     CarryOut();
   }
   // The process of a peer is gone: its links break, and its address refuses new ones.
-  void Kill(uint8_t peer) {
+  void Kill(uint8_t peer, LinkDownCause cause = LinkDownCause::kClosed) {
     const NodeId id = TestNode(peer);
     refusing_.insert(id);
     std::vector<LinkId> broken = {inbound_.at(id)};
@@ -102,7 +103,7 @@ class CoreWithPeers {
     }
     inbound_.erase(id);
     std::erase_if(outbound_, [&id](const auto& link) { return link.second == id; });
-    for (const LinkId link : broken) core_->OnLinkDown(link, LinkDownCause::kReset, now_);
+    for (const LinkId link : broken) core_->OnLinkDown(link, cause, now_);
     CarryOut();
   }
   void EndSilence(uint8_t peer) { silent_.erase(TestNode(peer)); }
@@ -216,8 +217,17 @@ class CoreWithPeers {
   bool Bears(uint8_t peer) const { return inbound_.contains(TestNode(peer)); }
 
  private:
-  Hello HelloOf(const NodeView& peer) const {
+  // See Hello::socket.
+  static uint64_t SocketDigest(const std::string& host, uint16_t port, const Endpoint& to) {
+    Link link;
+    link.outbound = true;
+    Handshake::OnSocket(link, {host, port}, to);
+    return link.socket;
+  }
+  Hello HelloOf(const NodeView& peer, uint64_t socket = 0) const {
     Hello hello;
+    hello.features |= kFeatureResets;
+    hello.socket = socket;
     hello.sender = peer.id;
     hello.shard = peer.shard;
     hello.incarnation = listening_.contains(peer.id) ? listening_.at(peer.id) : 1;
@@ -263,8 +273,9 @@ class CoreWithPeers {
             continue;
           }
           outbound_[dial.link] = node->id;
+          core_->OnSocket(dial.link, {"10.0.9.9", 40000}, dial.to);
           core_->OnLinkUp(dial.link, now_);
-          core_->OnFrame(dial.link, HelloOf(*node), now_);
+          core_->OnFrame(dial.link, HelloOf(*node, SocketDigest("10.0.9.9", 40000, dial.to)), now_);
         }
       }
       for (const auto* sent : {&ready.prompt, &ready.sends}) {

@@ -76,6 +76,39 @@ TEST_CASE("a link broken by the peer and two refusals 50 ms apart are PFAIL at o
   CHECK(change->cause == HealthChanged::Cause::kCrashEvidence);
 }
 
+TEST_CASE("a lease ends early only after a close by the peer's last process, and two refusals") {
+  Fixture f;
+  const NodeId peer = TestNode(2);
+  const auto refuse_twice = [&](absl::Duration at) {
+    f.detector.OnRefused(peer, At(at));
+    CHECK_FALSE(f.detector.ProcessGone(peer));
+    f.detector.OnRefused(peer, At(at + Milliseconds(50)));
+    return f.detector.ProcessGone(peer);
+  };
+  f.detector.OnHeardFrom(peer, 7, At(Milliseconds(1)));
+  f.detector.OnBrokenByPeer(peer, At(Milliseconds(10)));
+  CHECK_FALSE(refuse_twice(Milliseconds(10)));
+  SECTION("the process closes, and its successor is alive") {
+    f.detector.OnClosedByPeer(peer, 7, At(Milliseconds(100)));
+    CHECK(refuse_twice(Milliseconds(200)));
+    f.detector.OnHeardFrom(peer, 8, At(Milliseconds(300)));
+    CHECK_FALSE(f.detector.ProcessGone(peer));
+    f.detector.OnClosedByPeer(peer, 8, At(Milliseconds(400)));
+    CHECK(refuse_twice(Milliseconds(400)));
+  }
+  SECTION("the close of an earlier process comes late") {
+    f.detector.OnHeardFrom(peer, 8, At(Milliseconds(100)));
+    if (GENERATE(false, true)) f.detector.OnHeardFrom(peer, 7, At(Milliseconds(110)));
+    f.detector.OnClosedByPeer(peer, 7, At(Milliseconds(120)));
+    CHECK_FALSE(refuse_twice(Milliseconds(200)));
+  }
+  SECTION("the process begins another link") {
+    f.detector.OnClosedByPeer(peer, 7, At(Milliseconds(100)));
+    f.detector.OnHello(peer);
+    CHECK_FALSE(refuse_twice(Milliseconds(200)));
+  }
+}
+
 TEST_CASE("refusals without a link broken by the peer are no evidence") {
   Fixture f;
   for (int i = 0; i < 10; ++i) f.detector.OnRefused(TestNode(2), At(Milliseconds(100 * i)));

@@ -143,6 +143,14 @@ TEST_CASE("a process that is gone does not serve") {
   CHECK(voter.AskAsHeir() == VoteRefusal::kNone);
 }
 
+TEST_CASE("a process whose links were reset may serve, although its address refuses new ones") {
+  HeirStands voter;
+  voter.Support(1);
+  voter.Kill(1, LinkDownCause::kReset);
+  voter.Advance(absl::Milliseconds(150));
+  CHECK(voter.AskAsHeir() == VoteRefusal::kPrimaryAnswers);
+}
+
 TEST_CASE("a primary can consent to the end of its own lease, and of no other") {
   Supporter voter;
   voter.Support(1);

@@ -101,6 +101,8 @@ class Transport : public clusterkit::Transport {
   std::optional<LinkAddresses> SocketOf(LinkId link) const override;
   size_t QueuedBytes(LinkId link) const override;
   void Close(LinkId link) override;
+  bool UseResets() override;
+  void Reset(LinkId link) override;
   void Shutdown() override;
   bool ProvesPeers() const override { return proves_peers_; }
 

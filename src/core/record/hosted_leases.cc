@@ -57,6 +57,14 @@ void HostedLeases::EndReads() {
   answered_ = true;
 }
 
+void HostedLeases::EndExclusion() {
+  for (auto& [shard, term] : terms_) {
+    term.backing.EndExclusion();
+    term.lease->EndExclusion();
+  }
+  answered_ = true;
+}
+
 void HostedLeases::Untrack(const NodeId& voter) {
   for (auto& [shard, term] : terms_) term.backing.Untrack(voter);
 }

@@ -33,6 +33,7 @@ class HostedLeases : private Part {
   void OnAnswer(const Seat& voter, Stamp stamp, const std::vector<ShardId>& shards, Instant until,
                 Grade grade);
   void EndReads();
+  void EndExclusion();
   void Untrack(const NodeId& voter);
   void Advance();
   void RevokeAll();

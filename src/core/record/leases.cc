@@ -133,6 +133,17 @@ void Leases::FollowReadMode() {
   if (office_ || !hosted_.leads().empty()) heartbeats_.AnnounceToVoters();
 }
 
+// A transparent proxy that ends closes the links at both sides, so these voters may live and take
+// this node for dead. Safe requests rest on the in-sync set, and can go on.
+void Leases::HeedClosedLinks() {
+  const auto has_closed = [this](const Seat& voter) { return detector_.HasClosed(voter.node); };
+  if (!metadata_.applied().voters.IsQuorum(has_closed)) return;
+  backing_.EndExclusion();
+  shard_.serving.lease()->EndExclusion();
+  if (options_.group) shard_.serving.grant_lease()->EndExclusion();
+  hosted_.EndExclusion();
+}
+
 // Whether no lease rests on the promise any more.
 bool Leases::IsVoid(const Promise& promise) const {
   // A hosted replica may have left the metadata since, so its node is found by the ids alone.
@@ -194,6 +205,7 @@ void Leases::DrainFences() {
 
 void Leases::Advance() {
   FollowReadMode();
+  HeedClosedLinks();
   DropPromises();
   DrainFences();
   const bool leads = office_ && metadata_.MayUseLeases();

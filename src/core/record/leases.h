@@ -53,6 +53,7 @@ class Leases : private Part {
   void BackHosted(const Report& peer, Note& answer);
   void Take(const Seat& voter, const Note& answer, Instant sent, absl::Duration lease);
   void FollowReadMode();
+  void HeedClosedLinks();
   void DrainFences();
 
   OwnShard& shard_;

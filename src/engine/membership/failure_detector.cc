@@ -47,6 +47,26 @@ void FailureDetector::OnHeard(const NodeId& peer, Instant now) {
   if (it != peers_.end()) it->second.heard = now;
 }
 
+void FailureDetector::OnHeardFrom(const NodeId& peer, uint64_t process, Instant now) {
+  auto it = peers_.find(peer);
+  if (it == peers_.end()) return;
+  Peer& known = it->second;
+  if (known.process != process) {
+    if (known.process != known.closed) known.other_heard = known.heard;
+    known.process = process;
+    known.closed = 0;
+    known.refusals_since_close.reset();
+  } else if (!known.refusals_since_close) {
+    known.closed = 0;  // It has outlived the end of its link.
+  }
+  known.heard = now;
+}
+
+void FailureDetector::OnHello(const NodeId& peer) {
+  auto it = peers_.find(peer);
+  if (it != peers_.end()) it->second.refusals_since_close.reset();
+}
+
 void FailureDetector::OnPong(const NodeId& peer, Instant now) {
   auto it = peers_.find(peer);
   if (it == peers_.end()) return;
@@ -61,6 +81,7 @@ void FailureDetector::OnLinkUp(const NodeId& peer) {
   if (it == peers_.end()) return;
   it->second.broken = false;
   it->second.refusals = 0;
+  it->second.refusals_since_close.reset();
   FollowDoubt(peer, it->second);
 }
 
@@ -72,11 +93,21 @@ void FailureDetector::OnBrokenByPeer(const NodeId& peer, Instant) {
   FollowDoubt(peer, it->second);
 }
 
+void FailureDetector::OnClosedByPeer(const NodeId& peer, uint64_t process, Instant now) {
+  auto it = peers_.find(peer);
+  if (it == peers_.end() || it->second.process != process) return;
+  Peer& known = it->second;
+  known.closed = process;
+  if (!known.refusals_since_close && now >= known.other_heard + options_->node_timeout)
+    known.refusals_since_close = 0;
+}
+
 void FailureDetector::OnRefused(const NodeId& peer, Instant now) {
   auto it = peers_.find(peer);
   if (it == peers_.end() || !it->second.broken) return;
   if (it->second.refusals > 0 && now - it->second.last_refusal < kBetweenRefusals) return;
   ++it->second.refusals;
+  if (std::optional<int>& since_close = it->second.refusals_since_close) ++*since_close;
   it->second.last_refusal = now;
 }
 
@@ -227,10 +258,15 @@ bool FailureDetector::AnsweredSinceFail(const NodeId& peer) const {
   return *it->second.pong > *it->second.failed_at;
 }
 
+bool FailureDetector::HasClosed(const NodeId& peer) const {
+  auto it = peers_.find(peer);
+  return it != peers_.end() && options_->crash_evidence && it->second.refusals_since_close;
+}
+
 bool FailureDetector::ProcessGone(const NodeId& peer) const {
   auto it = peers_.find(peer);
-  return it != peers_.end() && options_->crash_evidence && it->second.broken &&
-         it->second.refusals >= kRefusalsForEvidence;
+  return it != peers_.end() && options_->crash_evidence &&
+         it->second.refusals_since_close >= kRefusalsForEvidence;
 }
 
 absl::Duration FailureDetector::MayServeFor(const NodeId& peer, Instant now) const {

@@ -182,6 +182,11 @@ void Backing::EndReads() {
   for (auto& [voter, answer] : until_) answer.second.reads = Instant::InfinitePast();
 }
 
+void Backing::EndExclusion() {
+  EndReads();
+  for (auto& [voter, answer] : until_) answer.second.serve = Instant::InfinitePast();
+}
+
 ServeLease::Ends Backing::Ends(const VoterList& voters) const {
   using Ends = ServeLease::Ends;
   const auto by_quorum = [&](Instant Ends::* part) {

@@ -108,6 +108,8 @@ class Backing {
   void OnAnswer(const Seat& voter, Stamp stamp, Instant until, Grade grade = Grade::kReads);
   // This node has begun to confirm its reads, and the voters will drop what they promised for them.
   void EndReads();
+  // The same for all grades above kSafe: the voters may take this node for dead.
+  void EndExclusion();
   void Untrack(const NodeId& node) { until_.erase(node); }
   // Until when a quorum of `voters` backs this node. InfinitePast: never.
   ServeLease::Ends Ends(const VoterList& voters) const;

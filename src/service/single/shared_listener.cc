@@ -32,6 +32,11 @@ void SharedListener::Close(LinkId link) {
   if (!to_guest_.contains(link)) transport_.Close(link);
 }
 
+void SharedListener::Reset(LinkId link) {
+  silent_.erase(link);
+  if (!to_guest_.contains(link)) transport_.Reset(link);
+}
+
 // --- The guest -----------------------------------------------------------------------------------
 
 absl::Status SharedListener::Side::Listen(const Endpoint& /*shared*/, Handler* handler) {
@@ -73,6 +78,13 @@ void SharedListener::Side::Close(LinkId link) {
   if (closed.empty()) return;
   shared_.to_guest_.erase(closed.mapped());
   shared_.transport_.Close(closed.mapped());
+}
+
+void SharedListener::Side::Reset(LinkId link) {
+  const auto closed = shared_.from_guest_.extract(link);
+  if (closed.empty()) return;
+  shared_.to_guest_.erase(closed.mapped());
+  shared_.transport_.Reset(closed.mapped());
 }
 
 void SharedListener::Side::Shutdown() {

@@ -37,6 +37,8 @@ class SharedListener final : public Transport, private Transport::Handler {
     std::optional<LinkAddresses> SocketOf(LinkId link) const override;
     size_t QueuedBytes(LinkId link) const override;
     void Close(LinkId link) override;
+    bool UseResets() override { return shared_.UseResets(); }
+    void Reset(LinkId link) override;
     void Shutdown() override;
 
    private:
@@ -60,6 +62,8 @@ class SharedListener final : public Transport, private Transport::Handler {
   }
   size_t QueuedBytes(LinkId link) const override { return transport_.QueuedBytes(link); }
   void Close(LinkId link) override;
+  bool UseResets() override { return transport_.UseResets(); }
+  void Reset(LinkId link) override;
   void Shutdown() override { transport_.Shutdown(); }
 
  private:

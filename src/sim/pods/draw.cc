@@ -130,7 +130,7 @@ const std::vector<PodDrawing::Kind>& PodDrawing::Kinds() {
       {"late-routes", "new pods reach only each other at first", &D::DelayRoutes},
       {"partition", "some pods reach only each other", &D::Partition},
       {"pause", "SIGSTOP", &D::Pause},
-      {"proxy", "the proxy of a pod ends, and its member lives", &D::EndProxy},
+      {"proxy", "a living member's proxy ends, or a firewall rejects its links", &D::EndProxy},
       {"restore", "disks are restored from snapshots", &D::Restore, Kind::kNoUser},
       {"clock", "one pod has a wrong wall clock", &D::MisleadClock, Kind::kNoUser},
       {"slow-handlers", "handlers and releases take seconds", &D::SlowHandlers, Kind::kNoUser},
@@ -277,6 +277,10 @@ void PodDrawing::Pause() {
 }
 
 void PodDrawing::EndProxy() {
+  if (rng_.Chance(500)) {
+    Step("reject").Victims().Word("in", 300).Word("closes", 500).Time("for", {500, 4000, 10000});
+    return;
+  }
   Set("proxied", OneOf({"50", "100"}));
   Step("end-proxy").Victims().Word("in", 300).Time("for", {500, 4000, 10000});
 }

@@ -171,7 +171,10 @@ void PodRun::Strike(Application& app, const Command& step, Pod& pod) {
     orchestrator.Crash(pod, time, step.HasWord("power"));
   } else if (step.name() == "end-proxy") {
     world_.Trace(pod.name, "loses its proxy");
-    world_.EndProxy(pod, time, /*outwards=*/!step.HasWord("in"));
+    world_.Reject(pod, time, /*outwards=*/!step.HasWord("in"), /*pod_closes=*/false);
+  } else if (step.name() == "reject") {
+    world_.Trace(pod.name, "is behind a firewall that rejects");
+    world_.Reject(pod, time, /*outwards=*/!step.HasWord("in"), step.HasWord("closes"));
   } else if (step.name() == "take") {
     world_.Trace(pod.name, "takes slots again");
     pod.Member().TakeSlots();

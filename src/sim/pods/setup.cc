@@ -40,6 +40,7 @@ const std::map<std::string, std::string>& PodForms() {
       {"load", "hot=COUNT"},
       {"lose", "WHO [for-good] listed=TIME replaced=TIME"},
       {"pause", "WHO for=TIME"},
+      {"reject", "WHO [in] [closes] for=TIME"},
       {"restore", "all|one [same-identity]"},
       {"rollout", "surge=COUNT unavailable=COUNT wait=TIME grace=TIME"},
       {"scale", "replicas=COUNT grace=TIME"},

@@ -216,12 +216,18 @@ void PodWorld::DelayRoutes(absl::Duration time) {
   After(time, [this] { Rewire(); });
 }
 
-void PodWorld::EndProxy(Pod& pod, absl::Duration time, bool outwards) {
+void PodWorld::Reject(Pod& pod, absl::Duration time, bool outwards, bool pod_closes) {
   pod.no_way_in_until = now() + time;
   if (outwards) pod.no_way_out_until = now() + time;
   Trouble(pod, time);
   Rewire();
-  ResetLinks(pod, pod.side);
+  if (!pod_closes) {
+    ResetLinks(pod, pod.side);
+  } else if (pod.IsAwake()) {
+    Node& node = *pod.machine->node();
+    const std::shared_ptr<const ClusterView> view = node.view();
+    for (const auto& peer : view->nodes()) node.KillLinks(peer->id, LinksWith::kAll).IgnoreError();
+  }
   After(time, [this] { Rewire(); });
 }
 

@@ -101,7 +101,8 @@ class PodWorld final : private Machine::World, private Scheduler::Target {
   // The pods that are created within that time reach only each other until its end.
   void DelayRoutes(absl::Duration time);
   // All links of the pod break, and new ones to it are refused; with `outwards` also those from it.
-  void EndProxy(Pod& pod, absl::Duration time, bool outwards);
+  // With `pod_closes` it is the pod's own process that ends its links.
+  void Reject(Pod& pod, absl::Duration time, bool outwards, bool pod_closes);
   void Trouble(Pod& pod, absl::Duration time);
 
   // What DNS tells this pod now.

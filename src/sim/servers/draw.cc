@@ -66,7 +66,7 @@ class Drawing {
   uint64_t nodes_ = 3;
   absl::Duration timeout_ = Options().node_timeout;
   absl::Duration stall_ends_;
-  bool founders_ = false, measures_ = false, takes_refusals_ = true;
+  bool founders_ = false, measures_ = false;
   std::vector<std::string> victims_;  // The last one first.
 };
 
@@ -124,8 +124,7 @@ void Drawing::Configure() {
   sometimes(200, "apply-threads=2");
   sometimes(200, "max-mesh=2");
   sometimes(200, "max-voters=3");
-  takes_refusals_ = refused_ || rng_.Chance(600);
-  if (!takes_refusals_) StrAppend(&line, " crash-evidence=off");
+  if (!refused_ && !rng_.Chance(600)) StrAppend(&line, " crash-evidence=off");
   // The check for rest expects the primaries to be spread over all nodes.
   if (!founders_ && absl::StrContains(line, " zones=") && !absl::StrContains(line, " rests="))
     sometimes(400, "primary-zones=zone-", rng_.Below(2));
@@ -152,8 +151,7 @@ void Drawing::ConfigureGroup() {
   sometimes(200, "wait-for-leases=off");
   sometimes(400, "max-mesh=2");
   sometimes(400, "max-voters=3");
-  takes_refusals_ = rng_.Chance(600);
-  if (!takes_refusals_) StrAppend(&line, " crash-evidence=off");
+  if (!rng_.Chance(600)) StrAppend(&line, " crash-evidence=off");
 }
 
 std::string Drawing::Fault(const ServerKind& kind, const std::string& victim, bool ends) {
@@ -164,9 +162,8 @@ std::string Drawing::Fault(const ServerKind& kind, const std::string& victim, bo
   if (victim == "$node" || victim == "$other") other = victim == "$node" ? "$other" : "$node";
   std::string line = absl::StrReplaceAll(kind.step, {{"N", victim}, {"M", other}});
   const bool single = measures_;
-  // Options::crash_evidence takes a refusal for the end of a process. Alone, one node that is
-  // refused misleads no majority.
-  if (takes_refusals_ && (name == "no-accept" || !(measures_ || refused_)))
+  // A firewall may also drop what it does not let pass.
+  if (!measures_ && !refused_ && script_.steps.size() % 3 == 0)
     absl::StrReplaceAll({{"refuses-bus", "blocks"}, {"refuses", "blocks"}}, &line);
   if (name == "partition" && !single && rng_.Chance(400)) StrAppend(&line, " ", other);
   if (name == "loss") StrAppend(&line, " loss=", 10 + rng_.Below(single ? 40 : 200));
@@ -401,9 +398,8 @@ void Drawing::SingleStrain(std::string_view kind) {
   Add(strain.at + strain.length + Seconds(1), "heal");
 }
 
-// One node's connections are refused until all faults end, with crash evidence on. A storm
-// leaves that fault out, because it must be the only one, and SingleFault() has only default
-// options.
+// One node's connections are refused until all faults end, with crash evidence on. A storm's
+// faults may end, and SingleFault() has only default options.
 void Drawing::LastingRefusal() {
   const absl::Duration at = timeout_ + Seconds(3) + rng_.Between({}, Seconds(1));
   Add(at, Fault(*kinds_.front(), StrCat("n", rng_.Below(nodes_)), /*ends=*/false));
