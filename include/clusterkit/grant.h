@@ -52,7 +52,8 @@ struct GrantHandlers {
   std::function<void(const Grant&)> lost = {};
 
   // How long a planned move waits for the guards and for `release` together. After this time the
-  // move proceeds, with a warning. 1 ms to one hour.
+  // move proceeds, with a warning. A move for balance overrules no guard: it leaves a slot with its
+  // owner if the guards outlast half of this time. 1 ms to one hour.
   absl::Duration release_timeout = absl::Seconds(10);
   // If this is false, the successor of an unreachable owner does not wait for that owner's lease to
   // run out. Failover is then faster, but promise 2 no longer holds, so choose false only if your

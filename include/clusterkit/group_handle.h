@@ -29,8 +29,10 @@ class GuardLane;
 class MemberState;
 
 // Delays a planned move of one slot while a request runs. A move is planned if the owner is alive
-// and takes part, as when another member joins. A guard cannot delay a failover: if this process
-// freezes or is cut off, the slot moves anyway. So pass token() with each write, and have your
+// and takes part, as when another member joins. A move for balance waits however long the guard
+// lasts. A member that stops or yields waits for GrantHandlers::release_timeout, and a failover
+// does not wait: if this process freezes or is cut off, the slot moves anyway. The guard then turns
+// false. A process can freeze right after a check, so pass token() with each write, and have your
 // database refuse outdated tokens (docs/fencing.md).
 //
 // Only one thread may use a guard at a time, but any thread may destroy it. A guard may outlive its
@@ -45,9 +47,12 @@ class [[nodiscard]] SlotGuard {
   }
   ~SlotGuard();
 
-  explicit operator bool() const { return token_ != 0; }
+  // Whether this member still owns the slot under token(). Once false, it stays false. It takes no
+  // lock, so a long job can check it before each step.
+  explicit operator bool() const;
   SlotId slot() const { return slot_; }
-  uint64_t token() const { return token_; }  // The fencing token, or 0 if the guard is empty.
+  // The fencing token, or 0 if the guard is empty. It stays when the guard turns false.
+  uint64_t token() const { return token_; }
 
  private:
   friend class MemberState;
@@ -56,12 +61,13 @@ class [[nodiscard]] SlotGuard {
     std::swap(token_, other.token_);
     std::swap(round_, other.round_);
     std::swap(slot_, other.slot_);
+    std::swap(counted_at_, other.counted_at_);
   }
 
   std::shared_ptr<GuardLane> lane_;
   uint64_t token_ = 0;
   uint32_t round_ = 0;
-  SlotId slot_;
+  SlotId slot_, counted_at_;
 };
 
 // Describes one member of the group.
@@ -105,10 +111,11 @@ class GroupHandle {
   // the slot has begun. Otherwise returns an empty guard, which converts to false. Hold takes no
   // lock.
   //
-  // A planned move waits until the last guard on any of the moving slots is destroyed, and
-  // meanwhile Hold refuses all of those slots. So keep a guard for one request, and not for the
-  // life of a connection. After GrantHandlers::release_timeout the move proceeds anyway: the member
-  // writes a warning and calls `lost`.
+  // A move for balance takes the slots that have no guard. The others stay under their token, and
+  // move when their last guard has ended. Hold refuses such a slot for at most half of
+  // GrantHandlers::release_timeout at a time, and ever more rarely. A guard keeps a whole
+  // partition. When the member stops or yields, Hold refuses all slots, and guards are overruled
+  // after release_timeout: the member writes a warning and calls `lost`.
   SlotGuard Hold(SlotId slot) const;
   SlotGuard Hold(std::string_view key) const { return Hold(SlotForKey(key)); }
   // Returns the slot's fencing token (see grant.h) if this member owns the slot at this moment, and

@@ -10,6 +10,7 @@ clusterkit_library(node
     bootstrap/seeding.cc
     failover_warning.cc
     grants/arbiter_caller.cc
+    grants/balance_drain.cc
     grants/grant_desk.cc
     grants/grants.cc
     grants/group_handle.cc

@@ -77,7 +77,7 @@ void LookAtMember(const GroupSummary::Member& member, const std::string& name, F
   if (member.releasing == 0) return;
   findings.Add(
       kNote, absl::StrCat(name, " has yet to release ", Counted(member.releasing, "slot", "slots")),
-      "wait: they move when its open requests have ended, or after release_timeout");
+      "wait: they move when its open requests have ended");
 }
 
 }  // namespace

@@ -3,6 +3,7 @@
 
 #include <algorithm>
 #include <cstdint>
+#include <deque>
 #include <map>
 #include <memory>
 #include <optional>
@@ -120,20 +121,20 @@ struct Team {
   sim::Cluster cluster{1, Options::ForGroup()};
 };
 
-TEST_CASE("a planned move refuses new guards, and goes on when the last one has ended") {
+TEST_CASE("a planned move takes the slots without guards, and the others when theirs have ended") {
   Team team(1);
   SlotGuard one = team["n0"].Hold(kLast), two = team["n0"].Hold(kLast);
   const SlotGuard stays = team["n0"].Hold(kFirst);
   const uint64_t token = one.token();
   REQUIRE(team["n0"].TokenFor(kLast) == token);
   team.Add();
-  team.After(Seconds(5));
+  team.After(Seconds(3));
   CHECK_FALSE(team["n0"].Hold(kLast));
   CHECK(team["n0"].Hold(kFirst).token() == stays.token());
   one = {};
   team.After(Seconds(1));
   CHECK(team["n0"].TokenFor(kLast) == token);
-  CHECK(team.workers["n0"].held.Count() == kSlotCount);
+  CHECK(team.workers["n0"].held.Count() == kSlotCount / 2 + 1);
 
   SlotGuard moved = std::move(two);
   moved = {};
@@ -149,8 +150,14 @@ TEST_CASE("revoked is called after the last guard, and so is lost without that h
   int calls = 0;
   Ownership ownership{.seeds = {team.cluster.BusOf(team.AddNode())},
                       .bootstrap = BootstrapMode::kAutomatic};
-  ownership.grants.lost = [&](const Grant&) { calls += has_revoked ? 100 : 1; };
-  if (has_revoked) ownership.grants.revoked = [&](const Grant&, auto /*never called*/) { ++calls; };
+  ownership.grants.lost = [&](const Grant& grant) {
+    if (grant.slots.Contains(kLast)) calls += has_revoked ? 100 : 1;
+  };
+  if (has_revoked) {
+    ownership.grants.revoked = [&](const Grant& grant, auto release) {
+      grant.slots.Contains(kLast) ? static_cast<void>(++calls) : std::move(release)();
+    };
+  }
   REQUIRE(team.cluster.node("n0").JoinGroup(ownership).ok());
   team.After(Seconds(5));
   const GroupHandle member = team.cluster.node("n0").group();
@@ -165,16 +172,66 @@ TEST_CASE("revoked is called after the last guard, and so is lost without that h
   CHECK_FALSE(member.Hold(kLast));
 }
 
-TEST_CASE("a guard that never ends is named in a warning, and delays one move only") {
+TEST_CASE("a move for balance overrules no guard, and seldom refuses others beside it") {
+  const int partitions = GENERATE(0, 4);
+  Team team(1, partitions);
+  const SlotId beside = partitions == 0 ? kLast : SlotId{kSlotCount - 2};
+  SlotGuard job = team["n0"].Hold(kLast);
+  team.Add(partitions);
+  team.After(Seconds(10));
+  int refusals = 0;
+  for (int second = 0; second < 600; ++second) {
+    team.cluster.Advance(Seconds(1));
+    REQUIRE(job);
+    const SlotGuard request = team["n0"].Hold(beside);
+    if (request) CHECK(request.token() == job.token());
+    refusals += request ? 0 : 1;
+    if (second == 100) team.Add(partitions);
+  }
+  CHECK(refusals <= 25);
+  CHECK_FALSE(team.workers["n1"].held.Empty());
+  CHECK_FALSE(team.workers["n2"].held.Empty());
+  CHECK_FALSE(team.Said("n0", "guard"));
+  CHECK(team.workers["n0"].held.Count() <= kSlotCount / 2 + 1);
+}
+
+TEST_CASE("a slot whose jobs follow each other without a gap moves between two of them") {
+  Team team(1);
+  SlotGuard job = team["n0"].Hold(kLast);
+  team.Add();
+  team.After(Seconds(20));
+  REQUIRE(team["n0"].Hold(kLast));
+  job = {};
+  CHECK_FALSE(team["n0"].Hold(kLast));
+  team.After(Milliseconds(100));
+  CHECK(team.Owner(kLast) == "n1");
+}
+
+TEST_CASE("a slot moves although its requests overlap without an end") {
+  Team team(1, 2);
+  team.Add(2);
+  std::deque<SlotGuard> requests;
+  for (int second = 0; second < 10; ++second) {
+    for (const int partition : {0, 1}) requests.push_back(team["n0"].HoldPartition(partition));
+    while (requests.size() > 6) requests.pop_front();
+    team.After(Seconds(1));
+  }
+  CHECK(team.workers["n1"].partitions.size() == 1);
+}
+
+TEST_CASE("a guard that outlasts a yield turns false, is named in a warning, and counts no more") {
   Team team(1);
   SlotGuard forgotten = team["n0"].Hold(kLast);
   team.Add();
-  team.After(Seconds(9));
-  CHECK(team.Owner(kLast) == "n0");
   team.After(Seconds(3));
+  team["n0"].YieldSlots();
+  team.After(Seconds(9));
+  CHECK(forgotten);
+  team.After(Seconds(3));
+  CHECK_FALSE(forgotten);
   CHECK(team["n1"].Hold(kLast).token() > forgotten.token());
   CHECK(team.Said("n0", "a guard of slot 16383 has not ended within 10s"));
-  CHECK(team.workers["n0"].held.Count() == kSlotCount / 2);
+  team["n0"].TakeSlots();
 
   const auto moves_back_and_forth = [&](bool guarded) {
     team["n1"].YieldSlots();
@@ -197,10 +254,12 @@ TEST_CASE("a host without the handler lost hears revoked when a guard has taken 
   ownership.grants.revoked = [&](const Grant& grant, auto) { revoked += grant.slots.Count(); };
   REQUIRE(team.cluster.node("n0").JoinGroup(ownership).ok());
   team.After(Seconds(5));
-  const SlotGuard guard = team.cluster.node("n0").group().Hold(kLast);
+  GroupHandle member = team.cluster.node("n0").group();
+  const SlotGuard guard = member.Hold(kLast);
+  member.YieldSlots();
   team.Add();
   team.After(Seconds(12));
-  CHECK(revoked == kSlotCount / 2);
+  CHECK(revoked == kSlotCount);
   CHECK(team.Owner(kLast) == "n1");
   CHECK_FALSE(team.cluster.node("n0").TokenFor(kLast));
 }
@@ -211,6 +270,7 @@ TEST_CASE("a guard does not delay a failover, and outlives its node") {
   const SlotGuard guard = team[owner].Hold(kLast);
   GENERATE(false, true) ? team.cluster.Pause(owner) : team.cluster.Crash(owner);
   team.After(Seconds(3));
+  CHECK_FALSE(guard);
   CHECK_FALSE(team[owner].Hold(kLast));
   CHECK(team[team.Owner(kLast)].Hold(kLast).token() > guard.token());
 }
@@ -222,17 +282,29 @@ TEST_CASE("a member that leaves waits for its guards, also amid an earlier move"
   team.Add();
   team.After(Seconds(6));
   REQUIRE(team.cluster.node("n0").Leave(Seconds(20)).ok());
-  early = {};
   team.After(Seconds(1));
-  CHECK(team.Owner(kLast) == "n1");
+  CHECK(early);
+  early = {};
   team.After(Seconds(8));
-  CHECK(team.Owner(kFirst) == "n0");
+  CHECK(late);
   late = {};
   team.After(Seconds(1));
   CHECK(team.Owner(kFirst) == "n1");
+  CHECK(team.Owner(kLast) == "n1");
   // So the requests that are still open can be forwarded.
   REQUIRE(team["n0"].OwnerOf(kFirst) != nullptr);
   CHECK(team["n0"].OwnerOf(kFirst)->id == team.cluster.IdOf("n1"));
+}
+
+TEST_CASE("a member whose links to most voters are closed gives up its slots at once") {
+  Team team(3);
+  const SlotGuard guard = team["n0"].Hold(team.workers["n0"].held.Ranges().at(0).first);
+  team.cluster.Crash("n1");
+  team.After(Milliseconds(20));
+  CHECK(guard);
+  team.cluster.Crash("n2");
+  team.After(Milliseconds(20));
+  CHECK_FALSE(guard);
 }
 
 TEST_CASE("each member knows the owners, the members and the configuration") {

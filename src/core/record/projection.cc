@@ -187,7 +187,7 @@ bool Projection::TakeReleases() {
 SlotSet Projection::Unreleased(const Row& own) const {
   if (hidden_.second == own.term) return {};
   SlotSet slots = own.slots;
-  if (own.revocation && own.revocation->at == hidden_.first) slots.Remove(own.revocation->slots);
+  if (own.revocation && own.revocation->at == hidden_.first.at) slots.Remove(hidden_.first.slots);
   return slots;
 }
 

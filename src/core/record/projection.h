@@ -69,8 +69,8 @@ class Projection : private Part {
   SeedDialer& seeds_;
   MetadataStore& metadata_;
   bool doubted_ = true;
-  std::pair<uint64_t, std::optional<Epoch>> hidden_;  // See OwnerReport::hides_revocation.
-  std::shared_ptr<const Content> shown_;              // What the table shows. Null at first.
+  std::pair<Revocation, std::optional<Epoch>> hidden_;  // See OwnerReport::hides_revocation.
+  std::shared_ptr<const Content> shown_;                // What the table shows. Null at first.
 };
 
 }  // namespace clusterkit::record

@@ -36,7 +36,8 @@ struct ConfigRequest {
   friend bool operator==(const ConfigRequest&, const ConfigRequest&) = default;
 };
 
-// `state` and `released` count only while the row has `term`, so a report may come late or twice.
+// `state`, `released` and `kept` count only while the row has `term`, so a report may come late or
+// twice.
 struct OwnerReport {
   enum class State : uint8_t {
     kAsks,      // For a new term, in which this process gets greater tokens than it has had.
@@ -51,10 +52,13 @@ struct OwnerReport {
   bool waits_for_leases = true;
   std::optional<LoadReport> load = {};
   std::optional<ConfigRequest> config = {};
+  // The member has answered this revocation, except for these slots, which have guards. `released`
+  // does not name it then, because a controller of release 0.4 would free all its slots.
+  std::optional<Revocation> kept = {};
 
   // These two are not sent. The member's view stops showing its slots before the controller hears
   // of their release, so that AuthorityFor never answers at two nodes.
-  uint64_t hides_revocation = 0;
+  Revocation hides_revocation = {};  // With the slots that are released.
   std::optional<Epoch> hides_term = {};
 
   bool Holds(Epoch row_term) const { return state == State::kHolds && term == row_term; }

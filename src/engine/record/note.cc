@@ -121,7 +121,7 @@ auto FieldsOf(Is<LoadReport> auto& x) { return std::tie(x.measured_in, x.pieces)
 auto FieldsOf(Is<ConfigRequest> auto& x) { return std::tie(x.id, x.after, x.if_version, x.value); }
 auto FieldsOf(Is<OwnerReport> auto& x) {
   return std::tie(x.state, x.term, x.config_epoch, x.released, x.weight, x.release_timeout,
-                  x.waits_for_leases, x.load, x.config);
+                  x.waits_for_leases, x.load, x.config, x.kept);
 }
 auto FieldsOf(Is<Lead> auto& x) { return std::tie(x.shard, x.floor); }
 auto FieldsOf(Is<Report> auto& x) {

@@ -26,11 +26,15 @@ void Proposal::Answer(const Report& member) {
     return;
   }
   const bool resigned = owner.state == State::kResigned && !row.slots.Empty();
-  if (!resigned && (!row.revocation || row.revocation->at != owner.released)) return;
+  const bool released = row.revocation && row.revocation->at == owner.released;
+  const bool keeps = row.revocation && owner.kept && row.revocation->at == owner.kept->at;
+  if (!resigned && !released && !keeps) return;
+  SlotSet slots = resigned ? row.slots : row.revocation->slots;
+  if (!resigned && !released) slots.Remove(owner.kept->slots);
   Row& freed = RowOf(id);
-  freed.slots.Remove(resigned ? freed.slots : freed.revocation->slots);
+  freed.slots.Remove(slots);
   freed.revocation.reset();
-  freed.config_epoch = NextEpoch();
+  if (!slots.Empty()) freed.config_epoch = NextEpoch();
   changed_ = true;
 }
 

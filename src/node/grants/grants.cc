@@ -52,8 +52,8 @@ bool Grants::Collect(Instant now) {
 bool Grants::CollectDrains(Instant now) {
   bool any = false;
   for (const Drain& drain : std::exchange(drains_, {})) {
-    const std::optional<SlotId> guarded = desk_.ports_.guards->FindGuarded(drain.slots);
-    if (guarded && now < drain.deadline) {
+    const SlotSet guarded = desk_.ports_.guards->Guarded(drain.slots);
+    if (!guarded.Empty() && now < drain.deadline) {
       drains_.push_back(drain);
       continue;
     }
@@ -61,12 +61,12 @@ bool Grants::CollectDrains(Instant now) {
     // No time may be left for `revoked`, but a host without `lost` has to hear of the end, too.
     const bool late = now >= drain.deadline && desk_.handlers().lost;
     late ? Lose(drain.slots) : Revoke(drain.slots, drain.deadline);
-    if (!guarded) continue;
-    desk_.Say(absl::DeadlineExceededError(
-        absl::StrCat("a guard of slot ", guarded->value, " has not ended within ",
-                     absl::FormatDuration(desk_.handlers().release_timeout),
-                     ", so the slots move on without it: end each guard with its request, or raise "
-                     "GrantHandlers::release_timeout")));
+    if (guarded.Empty()) continue;
+    desk_.Say(absl::DeadlineExceededError(absl::StrCat(
+        "a guard of slot ", guarded.Ranges().front().first.value, " has not ended within ",
+        absl::FormatDuration(desk_.handlers().release_timeout),
+        ", so the slots move on without it: end each guard with its request, or raise "
+        "GrantHandlers::release_timeout")));
   }
   return any;
 }
@@ -78,7 +78,7 @@ void Grants::BeginMove(SlotSet slots, Instant deadline) {
   for (const Drain& drain : drains_) slots.Remove(drain.slots);
   for (const Revocation& revocation : revocations_) slots.Remove(revocation.slots);
   guards->Close(slots);
-  if (!guards->FindGuarded(slots)) return Revoke(slots, deadline);
+  if (guards->Guarded(slots).Empty()) return Revoke(slots, deadline);
   drains_.push_back({slots, deadline});
 }
 

@@ -5,7 +5,12 @@
 namespace clusterkit {
 
 SlotGuard::~SlotGuard() {
-  if (lane_ != nullptr) lane_->Leave(slot_, round_);
+  if (lane_ != nullptr) lane_->Leave(counted_at_, round_);
+}
+
+SlotGuard::operator bool() const {
+  return token_ != 0 && !lane_->gate().origin.inherited() &&
+         lane_->gate().TokenFor(slot_) == token_ && lane_->Counts(counted_at_, round_);
 }
 
 SlotGuard GroupHandle::Hold(SlotId slot) const {

@@ -10,6 +10,7 @@
 #include "clusterkit/describe.h"
 #include "engine/group/load_estimate.h"
 #include "model/member_tags.h"
+#include "model/slot_sets.h"
 
 namespace clusterkit {
 namespace {
@@ -117,6 +118,7 @@ void GroupMember::BeginReports(const NodeId& id) {
              .waits_for_leases = report_.waits_for_leases};
   sent_ = nullptr;
   spent_term_ = {};
+  drain_.End();
   load_ = {};
   config_.OnMembershipEnded();
   grants_.Renew(nullptr, Instant::InfinitePast(), ports_.loop.Now());
@@ -164,6 +166,7 @@ void GroupMember::Advance() {
       Follow(*view, *hosting, now);
     } else {
       grants_.Renew(nullptr, Instant::InfinitePast(), now);
+      drain_.End();
     }
     if (!desk_.Deliver()) break;
   }
@@ -182,14 +185,16 @@ void GroupMember::Advance() {
 }
 
 Instant GroupMember::NextDeadline() const {
-  return ended_ ? Instant::InfiniteFuture() : std::min(next_tick_, grants_.NextDeadline());
+  if (ended_) return Instant::InfiniteFuture();
+  return std::min({next_tick_, grants_.NextDeadline(), drain_.NextDeadline()});
 }
 
 void GroupMember::Follow(const ClusterView& view, const record::Hosting& hosting, Instant now) {
   const bool was_leased = grants_.leased();
   const bool kept = grants_.Renew(view.grant_lease(), view.grant_lease()->until(), now);
   if (!kept) spent_term_ = report_.term;
-  const bool released = grants_.Collect(now);
+  const bool drained = drain_.Advance(grants_.held(), now);
+  const bool released = grants_.Collect(now) || drained;
   const bool news = std::exchange(view_version_, view.version()) != view.version();
   const bool was_paused = std::exchange(paused_, keeps_up_ && !keeps_up_());
   const bool yielded = std::exchange(yields_, state_.yields());
@@ -199,37 +204,71 @@ void GroupMember::Follow(const ClusterView& view, const record::Hosting& hosting
   const record::Content& content = *hosting.version->content;
   const record::Row* row = hosting.admitted ? content.RowOf(view.self().id) : nullptr;
   if (row == nullptr || row->term != report_.term || paused_) grants_.LoseAll();
+  if (grants_.held().Empty()) drain_.End();
   report_.state = OwnerState::kAsks;
   if (row == nullptr) return;
+  if (row->term != report_.term) report_.kept.reset();
   report_.term = row->term;
   report_.config_epoch = row->config_epoch;
-  const Instant deadline = now + desk_.handlers().release_timeout;
   // A planned move of all slots runs to its end, even if its cause has passed.
   const bool resigning = row->term == spent_term_ && !grants_.held().Empty();
-  if (hosting.departure || paused_ || yields_ || resigning) return Resign(view, *row, deadline);
+  if (hosting.departure || paused_ || yields_ || resigning) return Resign(view, *row, now);
   if (row->elected_process != hosting.process || row->term == spent_term_) return grants_.LoseAll();
-  Hold(view, *row, content.token_base + row->config_epoch.value, deadline);
+  Hold(view, *row, content.token_base + row->config_epoch.value, now);
+}
+
+void GroupMember::FollowRevocation(const record::Row& row, Instant now) {
+  if (report_.kept && (!row.revocation || row.revocation->at != report_.kept->at))
+    report_.kept.reset();
+  if (!row.revocation) return drain_.End();
+  if (row.revocation->at == drain_.at()) return;
+  drain_.Begin(row.revocation->at, Common(RevokedIn(row, partitions_), grants_.held()), now);
+}
+
+SlotSet GroupMember::Leaving(const record::Row& row) const {
+  SlotSet leaving = RevokedIn(row, partitions_);
+  leaving.Remove(drain_.kept());
+  return leaving;
 }
 
 void GroupMember::Hold(const ClusterView& view, const record::Row& row, uint64_t token,
-                       Instant deadline) {
-  const SlotSet leaving = RevokedIn(row, partitions_);
+                       Instant now) {
+  FollowRevocation(row, now);
+  drain_.Advance(grants_.held(), now);
+  const SlotSet leaving = Leaving(row);
   SlotSet kept = partitions_.SlotsOf(partitions_.Within(row.slots));
   kept.Remove(leaving);
-  grants_.Assign(kept, leaving, token, deadline);
+  grants_.Assign(kept, leaving, token, drain_.deadline());
   report_.state = grants_.leased() ? OwnerState::kHolds : OwnerState::kUnleased;
   AnswerRevocation(view, row);
 }
 
 void GroupMember::AnswerRevocation(const ClusterView& view, const record::Row& row) {
-  if (!row.revocation || grants_.held().Intersects(RevokedIn(row, partitions_))) return;
-  report_.hides_revocation = row.revocation->at;
-  if (!row.revocation->slots.Intersects(view.slots().SlotsOf(view.self().id)))
-    report_.released = row.revocation->at;
+  if (!row.revocation || !drain_.decided() || grants_.held().Intersects(Leaving(row))) return;
+  const uint64_t at = row.revocation->at;
+  const SlotSet kept = Common(row.revocation->slots, drain_.kept());
+  SlotRuns released = row.revocation->slots;
+  released.Remove(kept);
+  report_.hides_revocation = {at, released};
+  if (released.Intersects(view.slots().SlotsOf(view.self().id))) return;
+  if (kept.Empty()) {
+    report_.released = at;
+  } else {
+    report_.kept = {at, kept};
+  }
 }
 
 // A member that departs needs nobody's word to release its slots.
-void GroupMember::Resign(const ClusterView& view, const record::Row& row, Instant deadline) {
+void GroupMember::Resign(const ClusterView& view, const record::Row& row, Instant now) {
+  const Instant deadline = now + desk_.handlers().release_timeout;
+  // A later revocation must not set slots ajar that are closed for good.
+  drain_.Hurry();
+  FollowRevocation(row, now);
+  drain_.Hurry();
+  const SlotSet leaving = Leaving(row);
+  SlotSet others = grants_.held();
+  others.Remove(leaving);
+  grants_.Assign(others, leaving, 0, deadline);
   grants_.Assign({}, SlotSet(grants_.held()), 0, deadline);
   report_.state = OwnerState::kHolds;
   spent_term_ = row.term;

@@ -13,6 +13,7 @@
 #include "clusterkit/ownership.h"
 #include "node/bootstrap/seed_joining.h"
 #include "node/grants/arbiter_caller.h"
+#include "node/grants/balance_drain.h"
 #include "node/grants/grants.h"
 #include "node/grants/member_state.h"
 #include "node/grants/shared_config.h"
@@ -58,8 +59,10 @@ class GroupMember {
   void TakeLoads(std::span<const float> by_slot);
   void BeginReports(const NodeId& id);
   void Follow(const ClusterView& view, const record::Hosting& hosting, Instant now);
-  void Hold(const ClusterView& view, const record::Row& row, uint64_t token, Instant deadline);
-  void Resign(const ClusterView& view, const record::Row& row, Instant deadline);
+  void Hold(const ClusterView& view, const record::Row& row, uint64_t token, Instant now);
+  void Resign(const ClusterView& view, const record::Row& row, Instant now);
+  SlotSet Leaving(const record::Row& row) const;
+  void FollowRevocation(const record::Row& row, Instant now);
   void AnswerRevocation(const ClusterView& view, const record::Row& row);
   void Say(const absl::Status& notice);
 
@@ -78,6 +81,7 @@ class GroupMember {
   Instant next_tick_ = Instant::InfinitePast();
   GrantDesk desk_;
   Grants grants_{desk_};
+  BalanceDrain drain_{state_.guards(), partitions_, desk_.handlers().release_timeout};
   SharedConfig config_;
   NodeId id_;                  // Of the node, which takes another when it gives its group up.
   uint64_t view_version_ = 0;  // That the grants go by.

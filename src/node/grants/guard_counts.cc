@@ -1,6 +1,28 @@
 #include "node/grants/guard_counts.h"
 
+#include <algorithm>
+
 namespace clusterkit {
+namespace {
+
+void SetBits(GuardGate::Bits& bits, const SlotSet& slots) {
+  for (size_t i = 0; i < bits.size(); ++i) {
+    if (slots.words()[i] != 0) bits[i] |= slots.words()[i];
+  }
+}
+
+void ClearBits(GuardGate::Bits& bits, const SlotSet& slots) {
+  for (size_t i = 0; i < bits.size(); ++i) {
+    if (slots.words()[i] != 0) bits[i] &= ~slots.words()[i];
+  }
+}
+
+}  // namespace
+
+std::optional<uint64_t> GuardGate::TokenFor(SlotId slot) const {
+  if (const auto now = clock.load()) return tokens->Find(slot, now);
+  return tokens->Find(slot, [this] { return loop.Now(); });
+}
 
 void GuardLane::Leave(SlotId slot, uint32_t round) {
   std::atomic<uint64_t>& cell = cells_[slot.value];
@@ -8,7 +30,8 @@ void GuardLane::Leave(SlotId slot, uint32_t round) {
   do {
     if (RoundOf(seen) != round) return;
   } while (!cell.compare_exchange_weak(seen, seen - 1));
-  if (CountOf(seen) == 1 && gate_->IsClosed(slot) && !gate_->origin.inherited()) gate_->bell.Ring();
+  if (CountOf(seen) == 1 && GuardGate::Has(gate_->closed, slot) && !gate_->origin.inherited())
+    gate_->bell.Ring();
 }
 
 void GuardLane::Forget(SlotId slot) {
@@ -28,30 +51,43 @@ const std::shared_ptr<GuardLane>& GuardCounts::OwnLane() {
   return place.compare_exchange_strong(lane, made.get()) ? *made.release() : *lane;
 }
 
-void GuardCounts::Close(const SlotSet& slots) {
-  for (size_t i = 0; i < gate_->closed.size(); ++i) {
-    if (slots.words()[i] != 0) gate_->closed[i] |= slots.words()[i];
-  }
+bool GuardCounts::HasGuard(SlotId slot) const {
+  return std::ranges::any_of(lanes_, [slot](const LanePointer* lane) {
+    return lane != nullptr && (*lane)->HasGuard(slot);
+  });
 }
 
-std::optional<SlotId> GuardCounts::FindGuarded(const SlotSet& slots) const {
-  std::optional<SlotId> found;
+void GuardCounts::Close(const SlotSet& slots) {
+  SetBits(gate_->closed, slots);
+  ClearBits(gate_->ajar, slots);
+}
+
+void GuardCounts::SetAjar(const SlotSet& slots) {
+  SetBits(gate_->ajar, slots);
+  SetBits(gate_->closed, slots);
+}
+
+void GuardCounts::Open(const SlotSet& slots) {
+  ClearBits(gate_->closed, slots);
+  ClearBits(gate_->ajar, slots);
+}
+
+SlotSet GuardCounts::Guarded(const SlotSet& slots) const {
+  SlotSet guarded;
   for (const LanePointer* lane : lanes_) {
-    if (lane == nullptr || found) continue;
+    if (lane == nullptr) continue;
     slots.ForEach([&](SlotId slot) {
-      if (!found && (*lane)->HasGuard(slot)) found = slot;
+      if ((*lane)->HasGuard(slot)) guarded.Add(slot);
     });
   }
-  return found;
+  return guarded;
 }
 
 void GuardCounts::Reset(const SlotSet& slots) {
   for (const LanePointer* lane : lanes_) {
     if (lane != nullptr) slots.ForEach([&](SlotId slot) { (*lane)->Forget(slot); });
   }
-  for (size_t i = 0; i < gate_->closed.size(); ++i) {
-    if (slots.words()[i] != 0) gate_->closed[i] &= ~slots.words()[i];
-  }
+  Open(slots);
 }
 
 }  // namespace clusterkit

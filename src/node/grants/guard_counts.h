@@ -3,6 +3,9 @@
 // A thread counts its guard first, and then looks whether the slot is closed. The loop closes a
 // slot first, and then looks at the counts. All four steps are sequentially consistent, so either
 // the thread sees the closed slot, or the loop sees the guard.
+//
+// A closed slot may be ajar: it admits a guard only beside another one. So it serves requests while
+// a long job runs, and shuts when that job ends, even if the next job follows at once.
 
 #ifndef CLUSTERKIT_SRC_NODE_GRANTS_GUARD_COUNTS_H_
 #define CLUSTERKIT_SRC_NODE_GRANTS_GUARD_COUNTS_H_
@@ -14,7 +17,9 @@
 #include <optional>
 #include <utility>
 
+#include "clusterkit/event_loop.h"
 #include "clusterkit/slot.h"
+#include "model/token_table.h"
 #include "node/grants/bell.h"
 #include "node/grants/lanes.h"
 #include "os/origin.h"
@@ -23,10 +28,22 @@ namespace clusterkit {
 
 // What all lanes share. Threads only read it while no slot moves.
 struct GuardGate {
-  bool IsClosed(SlotId slot) const { return (closed[slot.value / 64] >> slot.value % 64 & 1) != 0; }
+  using Bits = std::array<std::atomic<uint64_t>, kSlotCount / 64>;
+
+  explicit GuardGate(const EventLoop& event_loop) : loop(event_loop) {}
+
+  static bool Has(const Bits& bits, SlotId slot) {
+    return (bits[slot.value / 64] >> slot.value % 64 & 1) != 0;
+  }
+  // The clock is read only for a slot that has a token, and a node ends its tokens when it is
+  // destroyed. So this may outlive the loop.
+  std::optional<uint64_t> TokenFor(SlotId slot) const;
 
   const os::Origin origin;
-  std::array<std::atomic<uint64_t>, kSlotCount / 64> closed = {};
+  const EventLoop& loop;
+  std::atomic<int64_t (*)()> clock = nullptr;  // Null: that of `loop`.
+  const std::shared_ptr<TokenTable> tokens = std::make_shared<TokenTable>();
+  Bits closed = {}, ajar = {};
   Bell bell;  // The last guard of a closed slot in its lane rings it.
 };
 
@@ -40,7 +57,7 @@ class GuardLane {
 
   // Returns the round in which the guard counts.
   uint32_t Enter(SlotId slot) { return RoundOf(cells_[slot.value]++); }
-  bool Admits(SlotId slot) const { return !gate_->IsClosed(slot); }
+  const GuardGate& gate() const { return *gate_; }
   bool Counts(SlotId slot, uint32_t round) const { return RoundOf(cells_[slot.value]) == round; }
   void Leave(SlotId slot, uint32_t round);
 
@@ -59,20 +76,24 @@ class GuardLane {
 // A lane takes 128 KiB, and is made when its first thread takes a guard.
 class GuardCounts {
  public:
-  GuardCounts() = default;
+  explicit GuardCounts(const EventLoop& loop) : gate_(std::make_shared<GuardGate>(loop)) {}
   GuardCounts(const GuardCounts&) = delete;
   GuardCounts& operator=(const GuardCounts&) = delete;
   ~GuardCounts();
 
-  // These two are for any thread.
+  // These are for any thread.
+  GuardGate& gate() const { return *gate_; }
+  bool HasGuard(SlotId slot) const;
   const std::shared_ptr<GuardLane>& OwnLane();
   Bell& bell() { return gate_->bell; }
 
   // The rest is for the loop thread.
   // Refuses new guards for these slots.
   void Close(const SlotSet& slots);
-  // One of these slots that has an open guard.
-  std::optional<SlotId> FindGuarded(const SlotSet& slots) const;
+  void SetAjar(const SlotSet& slots);
+  void Open(const SlotSet& slots);
+  // Those of these slots that have an open guard.
+  SlotSet Guarded(const SlotSet& slots) const;
   // The tokens of these slots are gone. Their open guards count no more, and a later grant of the
   // slots admits new guards.
   void Reset(const SlotSet& slots);
@@ -80,7 +101,7 @@ class GuardCounts {
  private:
   using LanePointer = std::shared_ptr<GuardLane>;
 
-  const std::shared_ptr<GuardGate> gate_ = std::make_shared<GuardGate>();
+  const std::shared_ptr<GuardGate> gate_;
   std::array<std::atomic<const LanePointer*>, kLanes> lanes_ = {};  // Owned. Null: not made yet.
 };
 

@@ -27,7 +27,7 @@ absl::Status MemberAccess::UseWorker(Ownership& ownership) {
 }
 
 void MemberAccess::UseClock(const GroupHandle& member, int64_t (*clock)()) {
-  if (MemberState* state = MemberState::Behind(member)) state->clock_ = clock;
+  if (MemberState* state = MemberState::Behind(member)) state->guards().gate().clock = clock;
 }
 
 void MemberAccess::EndTokens(const GroupHandle& member, const Grant& grant) {

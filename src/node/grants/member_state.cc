@@ -33,23 +33,25 @@ MemberState* MemberState::Behind(const GroupHandle& handle) {
   return state != nullptr && !state->origin_.inherited() ? state : nullptr;
 }
 
-std::optional<uint64_t> MemberState::TokenFor(SlotId slot) const {
-  if (const auto clock = clock_.load()) return tokens_->Find(slot, clock);
-  return tokens_->Find(slot, [this] { return loop_.Now(); });
-}
-
 SlotGuard MemberState::Hold(SlotId slot) {
   // Most requests for the slots of other members end here, and write to no memory.
-  if (slot.value >= kSlotCount || tokens_->TokenOf(slot) == 0) return {};
+  if (slot.value >= kSlotCount || tokens()->TokenOf(slot) == 0) return {};
+  // A partition moves as a whole, so all its guards count at the slot of its number.
+  const SlotId first{static_cast<uint16_t>(partitions().Of(slot))};
+  const GuardGate& gate = guards_.gate();
+  const auto is_shut = [&] {
+    return GuardGate::Has(gate.closed, first) && !GuardGate::Has(gate.ajar, first);
+  };
+  if (GuardGate::Has(gate.closed, first) && (is_shut() || !guards_.HasGuard(first))) return {};
   const std::shared_ptr<GuardLane>& lane = guards_.OwnLane();
-  if (!lane->Admits(slot)) return {};
   SlotGuard guard;
   guard.lane_ = lane;
   guard.slot_ = slot;
-  guard.round_ = lane->Enter(slot);
-  if (lane->Admits(slot)) guard.token_ = TokenFor(slot).value_or(0);
+  guard.counted_at_ = first;
+  guard.round_ = lane->Enter(first);
+  if (!is_shut()) guard.token_ = TokenFor(slot).value_or(0);
   // If this thread has slept meanwhile, the token may be of a later grant than the count.
-  if (!guard || !lane->Counts(slot, guard.round_)) return {};
+  if (guard.token_ == 0 || !lane->Counts(first, guard.round_)) return {};
   return guard;
 }
 

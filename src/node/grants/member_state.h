@@ -25,17 +25,16 @@ namespace clusterkit {
 // The load of each slot. InvalidArgument: see SlotLoad.
 absl::StatusOr<std::vector<float>> LoadsBySlot(std::span<const SlotLoad> loads);
 
-// Thread-safe, but for the parts that say otherwise. It may outlive the node. The loop's clock is
-// read only for a slot that has a token, and a node ends its tokens when it is destroyed.
+// Thread-safe, but for the parts that say otherwise. It may outlive the node.
 class MemberState {
  public:
-  explicit MemberState(const EventLoop& loop) : loop_(loop) {}
+  explicit MemberState(const EventLoop& loop) : guards_(loop) {}
 
   static GroupHandle Handle(std::shared_ptr<MemberState> state);
   // Null for a handle of no group, and in a forked child.
   static MemberState* Behind(const GroupHandle& handle);
 
-  std::optional<uint64_t> TokenFor(SlotId slot) const;
+  std::optional<uint64_t> TokenFor(SlotId slot) const { return guards_.gate().TokenFor(slot); }
   SlotGuard Hold(SlotId slot);
 
   // The loop has begun, or has ceased, to act on the requests of other threads.
@@ -49,17 +48,12 @@ class MemberState {
   // Empty: none were offered since the last call.
   std::vector<float> TakeLoads();
 
-  const std::shared_ptr<TokenTable>& tokens() const { return tokens_; }
+  const std::shared_ptr<TokenTable>& tokens() const { return guards_.gate().tokens; }
   GuardCounts& guards() { return guards_; }
   Roster& roster() { return roster_; }
 
  private:
-  friend class MemberAccess;
-
   const os::Origin origin_;
-  const EventLoop& loop_;
-  std::atomic<int64_t (*)()> clock_ = nullptr;  // Null: that of `loop_`.
-  const std::shared_ptr<TokenTable> tokens_ = std::make_shared<TokenTable>();
   std::atomic<int> partitions_ = 0;
   std::atomic<bool> joined_ = false, yields_ = false, has_loads_ = false;
   GuardCounts guards_;

@@ -91,9 +91,15 @@ void GuardWatch::OnRevoked(const Pod& pod, const Grant& grant) {
 // No other member can gain the slot before this call, or `one-owner` or `grants-end-once` breaks.
 void GuardWatch::OnLost(const Pod& pod, const Grant& grant) {
   const Request* request = Youngest(pod, grant);
-  if (request == nullptr || !AreAllHealthy()) return;
+  if (request == nullptr) return;
+  if (request->guard)
+    world_.Break("guards-have-tokens",
+                 pod.name + " has a guard that is true after its slot's loss");
+  if (!AreAllHealthy()) return;
+  const bool gives_up = pod.terminating || open_.at(&pod).yielded_at >= request->began;
   const absl::Duration age = world_.now() - request->began;
-  if (age >= world_.setup().release_timeout * 0.98) return;  // The pod's clock may be fast.
+  // The pod's clock may be fast.
+  if (gives_up && age >= world_.setup().release_timeout * 0.98) return;
   world_.Break("guards-are-awaited",
                absl::StrCat(pod.name, " is healthy, and loses slot ", request->guard.slot().value,
                             " under a guard that is ", absl::FormatDuration(age), " old"));
@@ -104,6 +110,23 @@ bool GuardWatch::AreAllHealthy() const {
   Instant troubled = std::max(owners_.fault_at(), row_.well_since());
   for (const Pod& pod : world_.pods()) troubled = std::max(troubled, pod.troubled_until);
   return world_.now() - troubled >= kHealthyAfter;
+}
+
+int GuardWatch::CountEndless(const std::vector<Pod*>& pods) const {
+  const auto is_endless = [this](const Request& request) {
+    return request.ends > world_.now() + absl::Minutes(1) && request.guard;
+  };
+  int64_t count = 0;
+  for (const Pod* pod : pods) {
+    if (pod->Runs()) count += std::ranges::count_if(open_.at(pod).all, is_endless);
+  }
+  return static_cast<int>(count);
+}
+
+void GuardWatch::EndAll() {
+  for (auto& [pod, requests] : open_) {
+    for (Request& request : requests.all) request.ends = std::min(request.ends, world_.now());
+  }
 }
 
 absl::Duration GuardWatch::DrainedFor(const Pod& pod) const {

@@ -28,8 +28,13 @@ class GuardWatch {
   void HoldEnds(const Pod& pod, absl::Duration time);
   // Call it every 100 ms. It also ends guards, and takes those of PodSetup::guards.
   void Probe();
+  void OnYield(const Pod& pod) { open_.at(&pod).yielded_at = world_.now(); }
   void OnRevoked(const Pod& pod, const Grant& grant);
   void OnLost(const Pod& pod, const Grant& grant);
+
+  // The guards at these pods that are still true, and would outlast the run.
+  int CountEndless(const std::vector<Pod*>& pods) const;
+  void EndAll();
 
   // How long a move that goes on at this moment can have waited for guards.
   absl::Duration DrainedFor(const Pod& pod) const;
@@ -44,6 +49,7 @@ class GuardWatch {
   struct Requests {
     std::vector<Request> all;
     Instant ended_at = Instant::InfinitePast(), ended_began;  // The oldest of the last that ended.
+    Instant yielded_at = Instant::InfinitePast();
   };
 
   void Hold(const Pod& pod, SlotId slot, absl::Duration time);

@@ -186,6 +186,7 @@ void PodRun::Strike(Application& app, const Command& step, Pod& pod) {
     app.configs.Change(pod, step.HasWord("if"));
   } else if (step.name() == "yield") {
     world_.Trace(pod.name, "yields");
+    app.guards.OnYield(pod);
     pod.Member().YieldSlots();
   } else if (step.name() == "hold" && pod.worker == nullptr) {
     app.guards.HoldEnds(pod, time);
@@ -223,7 +224,16 @@ bool PodRun::IsOver(Application& app) {
       world_.now() - std::max({world_.CalmSince(app.number), world_.NameIsTrueSince(app.number),
                                app.row.well_since(), last_step_});
   if (calm < 2 * world_.node_timeout()) return false;
-  const std::string why = stage_.WhyNotAtRest(app, world_.Living(app.number), calm);
+  // All slots must move that have no endless guard, and the others when those guards end.
+  const std::vector<Pod*>& pods = world_.Living(app.number);
+  const int pinned = app.guards.CountEndless(pods);
+  const std::string why =
+      pinned > 0 ? app.shares.WhyUneven(pods, pinned) : stage_.WhyNotAtRest(app, pods, calm);
+  if (pinned > 0 && why.empty() && calm > 2 * setup_.release_timeout) {
+    world_.Trace("", "# the endless guards end");
+    app.guards.EndAll();
+    last_step_ = world_.now();
+  }
   // A member that has lost its slots often gets none for sixteen node timeouts.
   const absl::Duration limit =
       2 * StopWatch::kBound + 16 * world_.node_timeout() +
@@ -234,7 +244,7 @@ bool PodRun::IsOver(Application& app) {
     world_.Break("comes-to-rest",
                  absl::StrCat(why, ", ", absl::FormatDuration(limit), " after the last fault"));
   }
-  return why.empty();
+  return why.empty() && pinned == 0;
 }
 
 // Requests end some time after the last step, because their load could keep slots moving.

@@ -111,15 +111,15 @@ std::string ShareWatch::WhyNotOwned(const std::vector<Pod*>& pods) const {
   return absl::StrCat(kSlotCount - owned.Count(), " slots have no owner");
 }
 
-std::string ShareWatch::WhyUneven(const std::vector<Pod*>& pods) const {
+std::string ShareWatch::WhyUneven(const std::vector<Pod*>& pods, int pinned) const {
   const std::vector<const Pod*> takers = Takers(pods);
   if (takers.empty()) return "";
-  if (has_loads()) return WhyLoadIsUneven(takers);
+  if (has_loads()) return pinned == 0 ? WhyLoadIsUneven(takers) : "";
   const Partitions partitions(takers.front()->partitions);
   const int members = static_cast<int>(takers.size());
   for (const Pod* pod : takers) {
     const int count = partitions.Within(owners_.SlotsOf(*pod)).Count();
-    if (std::abs(count * members - partitions.count()) < members) continue;
+    if (std::abs(count * members - partitions.count()) < members * (1 + pinned)) continue;
     return absl::StrCat(pod->name, " has ", count, pod->partitions > 0 ? " partitions" : " slots");
   }
   return "";

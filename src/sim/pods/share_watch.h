@@ -35,7 +35,8 @@ class ShareWatch {
   Instant calm_since() const { return calm_since_; }
   // Empty: the right ones among these running pods own all slots, and the others own none.
   std::string WhyNotOwned(const std::vector<Pod*>& pods) const;
-  std::string WhyUneven(const std::vector<Pod*>& pods) const;
+  // `pinned`: so many partitions may be unable to move.
+  std::string WhyUneven(const std::vector<Pod*>& pods, int pinned = 0) const;
 
  private:
   // The pods that have the most common number of partitions, and do not yield.
