@@ -15,6 +15,7 @@ namespace clusterkit {
 // example, compares only the replicas' data.
 struct SuccessorRank {
   bool synced = true;
+  bool agrees = true;     // No comparison has found a difference in this copy.
   bool receives = false;  // Log entries still arrive, so no other replica is fresher.
   Epoch history = {};     // See Progress, with:
   uint64_t offset = 0;
@@ -31,8 +32,8 @@ struct SuccessorRank {
 
   bool Precedes(const SuccessorRank& other) const {
     const auto merit = [](const SuccessorRank& of, const SuccessorRank& rival) {
-      return std::tie(of.synced, of.receives, of.history, of.offset, of.stays, of.preferred,
-                      rival.primaries, rival.priority, rival.id);
+      return std::tie(of.synced, of.agrees, of.receives, of.history, of.offset, of.stays,
+                      of.preferred, rival.primaries, rival.priority, rival.id);
     };
     return merit(*this, other) > merit(other, *this);
   }

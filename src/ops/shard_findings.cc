@@ -34,6 +34,13 @@ bool LacksZone(const Overview::Shard& shard, const Roster& roster) {
   });
 }
 
+// A copy that has restarted leads only with a majority of its in-sync set.
+bool AwaitsProof(const Overview& overview, const Overview::Shard& shard, int living) {
+  return overview.has_placement() && overview.spare_voters() >= 0 &&
+         2 * living <=
+             std::ranges::count(shard.copies(), Overview::Copy::IN_SYNC, &Overview::Copy::state);
+}
+
 }  // namespace
 
 void LookAtShards(const Overview& overview, const Roster& roster, bool paused, Findings& findings) {
@@ -42,11 +49,13 @@ void LookAtShards(const Overview& overview, const Roster& roster, bool paused, F
   const int holders = static_cast<int>(std::ranges::count_if(
       overview.nodes(), [](const Overview::Node& node) { return !node.witness(); }));
   const int wanted = static_cast<int>(std::min<size_t>(overview.copies(), kMaxCopies));
-  std::vector<std::string> lost, weak, confined, unled, lacking, few, tainted, restoring;
+  std::vector<std::string> lost, unproven, weak, confined, unled, lacking, few, tainted, restoring;
+  size_t with_slots = 0;
   SlotSet owned;
   for (const Overview::Shard& shard : overview.shards()) {
     if (shard.slots().empty()) continue;  // No client depends on it yet.
     owned.Add(SlotsIn(shard.slots()));
+    ++with_slots;
     const int living = roster.CountLiving(shard);
     const Overview::Node* primary = roster.Find(shard.primary());
     // A copy that is handed over counts as led, since its clients only wait for a moment.
@@ -54,6 +63,8 @@ void LookAtShards(const Overview& overview, const Roster& roster, bool paused, F
     const int possible = overview.has_placement() ? holders : shard.copies_size();
     if (living > 0 && LacksZone(shard, roster)) {
       confined.push_back(shard.id());
+    } else if (idle && living > 0 && AwaitsProof(overview, shard, living)) {
+      unproven.push_back(shard.id());
     } else if (living < min_copies) {
       (living == 0 ? lost : weak).push_back(shard.id());
     } else if (!roster.IsOnline(shard.primary()) || (idle && shard.successor().empty())) {
@@ -80,6 +91,12 @@ void LookAtShards(const Overview& overview, const Roster& roster, bool paused, F
     findings.AddRecovery(absl::StrCat("no copy of ", ShardsText(lost), " is online and in sync"),
                          "start a node that has one; if all are gone for good");
   }
+  if (!unproven.empty()) {
+    findings.AddRecovery(
+        absl::StrCat("no copy of ", ShardsText(unproven),
+                     " leads, and too few are online to vouch for a restarted one"),
+        "start the nodes that are away; if they are gone for good");
+  }
   if (!weak.empty()) {
     const bool all_here = std::ranges::all_of(overview.nodes(), ops::IsOnline);
     const auto here = std::ranges::count_if(overview.nodes(), [](const Overview::Node& node) {
@@ -101,7 +118,7 @@ void LookAtShards(const Overview& overview, const Roster& roster, bool paused, F
                  "start a node in another zone, or restart the nodes with --min-zones=1");
   }
   if (!unled.empty()) {
-    findings.Add(State::kDegraded,
+    findings.Add(unled.size() == with_slots ? State::kDown : State::kDegraded,
                  absl::StrCat("no primary serves ", ShardsText(unled), " just now"),
                  "wait for the failover");
   }

@@ -60,6 +60,13 @@ TEST_CASE("the weaker of the voters and the copies says what is survived") {
   CHECK(Assess(overview).survives == 0);
 }
 
+TEST_CASE("a service in which no shard has a primary is down") {
+  Overview overview = Cluster(3, "abc");
+  Kill('a', overview);
+  CHECK(Assess(overview).state == State::kDown);
+  CHECK(Assess(overview).survives == -1);
+}
+
 TEST_CASE("a damaged database is named, and its salvage is advised before a recovery") {
   Overview overview = Cluster(3, "abc");
   Overview::Own& own = *overview.mutable_nodes(1)->mutable_own();

@@ -82,7 +82,7 @@ TEST_CASE("A restarted winner does not wait for ever for a copy that no voter wo
   f.nodes.Remove(9);
   f.check.OnFollow({TestNode(8), {{Epoch{3}, 101}}, kStreamVersion, 0, /*copy=*/77});
   CHECK(f.Judge().kind == Verdict::kBehind);
-  CHECK(f.Judge(/*waited=*/true).kind == Verdict::kLeadUnproven);
+  CHECK(f.Judge(/*waited=*/true).kind == Verdict::kUnproven);
 }
 
 TEST_CASE("A winner that lacks a committed record never leads") {
@@ -100,7 +100,7 @@ TEST_CASE("A copy outside of the in-sync set is no witness") {
   CHECK(f.Judge(/*waited=*/true).kind == Verdict::kWait);  // It could not commit anyway.
   f.Tells(9, 50);
   CHECK(f.Judge().kind == Verdict::kWait);
-  CHECK(f.Judge(/*waited=*/true).kind == Verdict::kLeadUnproven);
+  CHECK(f.Judge(/*waited=*/true).kind == Verdict::kUnproven);
   f.nodes.Set(8, Health::kOnline);
   CHECK(f.Judge(/*waited=*/true).kind == Verdict::kWait);
 }

@@ -58,6 +58,17 @@ struct Fixture {
   std::map<NodeId, Report> reports;
 };
 
+TEST_CASE("a copy that is known to differ succeeds its primary only if no other can") {
+  Fixture f;
+  f.Say(2, {.shard = Shard(16), .copy = 2, .synced = true, .offset = 9, .differs = true});
+  CHECK(f.Successor() == Fixture::Replica(2));
+  f.Change([&](Proposal& proposal) {
+    proposal.SetInSync(Fixture::Primary(),
+                       {RowOf(f.version, 16).term, 2, Fixture::Copies({1, 2, 3})});
+  });
+  CHECK(f.Successor() == Fixture::Replica(3));
+}
+
 TEST_CASE("only a hosted copy of the in-sync set succeeds its primary, and the freshest first") {
   Fixture f;
   f.Say(3, {.shard = Shard(16), .copy = 3, .synced = true, .offset = 9});

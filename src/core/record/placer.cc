@@ -202,7 +202,9 @@ std::vector<placement::Member> Placer::Nodes(const Content& content, HeardFrom h
     }
     node.weight = static_cast<int>(report->hosting->weight);
     node.free_bytes = report->hosting->free_bytes.value_or(node.free_bytes);
-    if (report->hosting->standby) node.primaries = Primaries::kLastResort;
+    if (report->hosting->standby ||
+        std::ranges::any_of(report->hosting->replicas, &ReplicaReport::differs))
+      node.primaries = Primaries::kLastResort;
     if (condition == Condition::kFar || condition == Condition::kAway || health_.BacksOff(id))
       node.primaries = Primaries::kNone;
     const bool sound = condition == Condition::kHealthy || condition == Condition::kFar;

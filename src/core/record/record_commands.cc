@@ -148,6 +148,7 @@ Recovery RecordDecider::AssessLosses() const {
     if (const ReplicaReport* report = ReportOf(member, heard)) {
       survivor.copy = report->copy;
       survivor.progress = {report->history, report->offset, report->synced};
+      survivor.unverified = report->unverified;
     }
     survivors.emplace(member.seat.node, survivor);
   }

@@ -36,6 +36,8 @@ struct ReplicaReport {
   // The term in which only the silent target of its split keeps this primary from progress, or
   // zero.
   Epoch awaits_target = {};
+  bool unverified = false;  // See ReplicationStatus::data_unverified.
+  bool differs = false;     // This copy is known to have differed from its primary's.
   friend bool operator==(const ReplicaReport&, const ReplicaReport&) = default;
 };
 

@@ -58,6 +58,7 @@ Successor ChooseSuccessor(const Content& content, const Row& row, const std::vec
     const Report& report = *heard(NodeOf(member));
     successor.final = successor.final && !replica->linked;
     const SuccessorRank rank{.synced = replica->synced,
+                             .agrees = !replica->differs,
                              .receives = replica->linked,
                              .history = replica->history,
                              .offset = replica->offset,

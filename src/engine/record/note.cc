@@ -109,7 +109,8 @@ auto FieldsOf(Is<Requests> auto& x) {
 }
 auto FieldsOf(Is<ReplicaReport> auto& x) {
   return std::tie(x.shard, x.copy, x.synced, x.linked, x.history, x.offset, x.bytes, x.gives_up,
-                  x.successors, x.elect, x.in_sync, x.taken, x.serves, x.load, x.awaits_target);
+                  x.successors, x.elect, x.in_sync, x.taken, x.serves, x.load, x.awaits_target,
+                  x.unverified, x.differs);
 }
 auto FieldsOf(Is<LagReport> auto& x) { return std::tie(x.node, x.level, x.wait); }
 auto FieldsOf(Is<HostReport> auto& x) {

@@ -93,9 +93,12 @@ Recovery PlanRecovery(const Version& version, const Survivors& survivors) {
   for (const Row& row : content.rows) {
     const Survivor* freshest = nullptr;
     bool heals = !content.HasData(row);
+    size_t restarted = 0;
     for (const Survivor* one : by_shard[row.shard]) {
       const Survivor& survivor = *one;
-      heals = heals || MayLead(row, survivor);
+      // A copy that has restarted leads only if a majority of the in-sync set vouches for it.
+      if (MayLead(row, survivor))
+        heals = heals || !survivor.unverified || 2 * ++restarted > row.in_sync.members.size();
       if (freshest == nullptr || RankOf(survivor).Precedes(RankOf(*freshest))) freshest = &survivor;
     }
     if (heals) continue;

@@ -19,6 +19,7 @@ struct Survivor {
   Seat seat;          // With the life that the member has now.
   uint64_t copy = 0;  // Zero: the member has not told.
   Progress progress;
+  bool unverified = false;  // See ReplicationStatus::data_unverified.
 };
 using Survivors = absl::btree_map<NodeId, Survivor>;
 

@@ -100,9 +100,12 @@ void HostedShard::UpdateReport(bool stands) {
   const Progress& progress = status_.progress;
   report_.copy = status_.copy;
   report_.synced = progress.synced;
+  report_.unverified = status_.data_unverified;
+  report_.differs = replica_.differs();
   // The progress of a replica that receives entries would be news with each of them.
-  // A recovery needs that of a primary whose copy is no longer in sync.
-  report_.linked = (leads() && !MissesData()) || status_.linked_to.has_value();
+  // A recovery needs that of a primary whose copy is no longer in sync, or is unverified.
+  report_.linked =
+      (leads() && !MissesData() && !report_.unverified) || status_.linked_to.has_value();
   report_.history = report_.linked ? Epoch() : progress.history;
   report_.offset = report_.linked ? 0 : progress.offset;
   report_.gives_up = MissesData() && status_.copy != 0 ? std::optional(term_) : std::nullopt;

@@ -27,6 +27,7 @@ struct CopyTrust {
   bool lost = false;       // The node was told that the data of its slots is not here.
   bool diverged = false;   // The leader lacks entries that this copy knows to be committed.
   int yields = 0;          // How often the restarted copy has given way to a further one.
+  uint64_t differing = 0;  // The ShardCopy::number() under which a comparison found a difference.
   absl::Status agreement;  // See Service::Status.
   Instant distrusted_at =
       Instant::InfinitePast();  // When the copy was last replaced for differing.

@@ -129,6 +129,7 @@ void FollowerRole::Work(const Turn& turn) {
 bool FollowerRole::Disagrees() {
   const auto difference = copy_.comparison().TakeDifference();
   if (!difference) return false;
+  trust_.differing = copy_.number();
   const bool again = context_.Now() - trust_.distrusted_at < kBetweenReplacements;
   // With only two replicas, either may be the right one, and a replacement would leave just one.
   const bool others = context_.Assignment()->CountOnline() > 2;

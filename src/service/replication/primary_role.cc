@@ -83,6 +83,7 @@ void PrimaryRole::Advance(const ShardAssignment& assigned, bool paused) {
     if (!origin.ok()) return context_.Say(origin.status());
     if (!copy_.Lead(*won_, election_->unclean, *origin)) return StopLeading();
     trust_.diverged = false;
+    trust_.differing = 0;
     if (leader_) {
       leader_->sender().OnTerm(*won_);
     } else {
@@ -224,7 +225,15 @@ bool PrimaryRole::FitToLead(const ShardAssignment& assigned) {
     decision =
         check_.Judge({assigned, election_->in_sync, copy_.log().end(), assigned.MinCopies(options),
                       waited, trust_.yields > (successors_ ? 1 : 0)});
-    if (decision.kind == Kind::kWait && waited) {
+    const bool stuck = decision.kind == Kind::kUnproven || (decision.kind == Kind::kWait && waited);
+    // Only a recovery of a cluster with many shards in a process can end this wait.
+    if (stuck && assigned.permanent) {
+      decision.kind = Kind::kWait;
+      context_.Say(absl::UnavailableError(
+          "this node has restarted, and serves when another in-sync replica has shown that the "
+          "data here is current: start the other nodes of its shard, or run clusterkit-ctl recover "
+          "if they are gone for good"));
+    } else if (decision.kind == Kind::kWait && waited) {
       context_.Say(absl::UnavailableError(
           "this node has restarted, and serves when another in-sync replica has shown that the "
           "data here is current: start the other nodes of its shard, or add a replica"));
@@ -239,7 +248,7 @@ bool PrimaryRole::FitToLead(const ShardAssignment& assigned) {
     context_.Say(absl::UnavailableError(absl::StrCat(
         "this node steps down, because it has restarted with data up to ",
         PositionText(copy_.log().end()), ", and a replica has ", PositionText(decision.furthest))));
-  } else if (decision.kind == Kind::kLeadUnproven) {
+  } else if (decision.kind == Kind::kUnproven) {
     context_.Say(
         absl::UnavailableError("this node leads after its restart without an answer from the other "
                                "in-sync replicas; if its "

@@ -59,7 +59,7 @@ RestartCheck::Decision RestartCheck::Judge(const Situation& situation) const {
   // A leader that cannot commit yet gains nothing by a risk.
   const bool can_commit = static_cast<int>(followers) + 1 >= situation.min_copies;
   if (member_online || (member_silent && !can_commit)) return {Kind::kWait};
-  return {member_silent || further ? Kind::kLeadUnproven : Kind::kLead};
+  return {member_silent || further ? Kind::kUnproven : Kind::kLead};
 }
 
 }  // namespace clusterkit

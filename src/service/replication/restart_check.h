@@ -44,7 +44,7 @@ class RestartCheck {
   struct Decision {
     enum class Kind : uint8_t {
       kLead,
-      kLeadUnproven,  // Too few witnesses came in time, and those that are silent seem dead.
+      kUnproven,  // Too few witnesses came in time, and those that are silent seem dead.
       kWait,
       kBehind,   // Another copy has come further, perhaps only by uncommitted entries.
       kDamaged,  // Another copy knows a committed entry that this one lacks.

@@ -73,6 +73,8 @@ class ShardReplica final : public PeerLinks::Receiver {
   // --- Reports -----------------------------------------------------------------------------------
   void Report();  // To the control.
   Service::Status status() const;
+  // A comparison has found this copy to differ from a primary's, and no snapshot has replaced it.
+  bool differs() const { return trust_.differing != 0 && trust_.differing == copy_.number(); }
   bool has_data() const { return copy_.whole(); }
   // When this copy was last known to replicate: now, or at the start of a sync that has not ended.
   // The infinite past: no leader feeds this copy, and this copy feeds no follower.

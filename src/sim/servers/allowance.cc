@@ -61,7 +61,8 @@ bool Allowance::SurvivesLoss(const record::Version& version) const {
            // A set that is open has had no safe write, and its first one may be on its way.
            if (row.in_sync.open())
              return content.IsHosted(row.primary) && row.most_copies >= 2 && lost_.empty();
-           return row.in_sync.members.size() >= 2 &&
+           // The last of two copies could restart, and would then wait for an operator.
+           return row.in_sync.members.size() >= (content.IsHosted(row.primary) ? 3 : 2) &&
                   std::ranges::all_of(row.in_sync.members, is_kept);
          });
 }
@@ -116,7 +117,8 @@ bool Allowance::ServesWithout(const record::Version& version, const std::set<Nam
           never_restarted || (starts_.at(Keeper(holder)) == 1 && all_.Serves(Keeper(holder)));
     }
     // A process has room for one guest, but for any number of hosted replicas.
-    const bool vouched = never_restarted || all_down || 2 * in_sync > row.in_sync.members.size();
+    const bool vouched = never_restarted || (all_down && !content.IsHosted(row.primary)) ||
+                         2 * in_sync > row.in_sync.members.size();
     return in_sync > 0 && vouched &&
            (suffice(holders) || (all_down && content.IsHosted(row.primary) && suffice(voters)));
   });
