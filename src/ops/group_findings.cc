@@ -40,6 +40,17 @@ void LookAtOwners(const Overview& overview, const Roster& roster, const GroupSum
                      " for the end of the lease of member ", roster.NameOf(fence.member())),
         "wait: the other members get them within seconds");
   }
+  if (group.unowned == kSlotCount) {
+    const auto lacks_arbiter = [](const Overview::Node& node) {
+      return !node.own().arbiter_trouble().empty();
+    };
+    return findings.Add(State::kDown,
+                        absl::StrCat("none of the ", kSlotCount, " slots has an owner"),
+                        std::ranges::any_of(overview.nodes(), lacks_arbiter)
+                            ? "check the arbiter's store and the way to it"
+                            : "wait a few seconds; if it lasts, the controller's log says why no "
+                              "member takes them");
+  }
   if (group.unowned <= group.fenced) return;
   findings.Add(
       State::kDegraded,

@@ -1,10 +1,11 @@
-// Whether a node's copies are so far behind that the node is not ready.
+// Whether the cluster can rely on a node's copies.
 
 #ifndef CLUSTERKIT_SRC_SERVER_CORE_READINESS_H_
 #define CLUSTERKIT_SRC_SERVER_CORE_READINESS_H_
 
 #include <cstdint>
 #include <map>
+#include <optional>
 
 #include "clusterkit/service/report.h"
 #include "clusterkit/service/service.h"
@@ -15,6 +16,10 @@ namespace clusterkit {
 // But on a busy machine a copy often leaves its set for a moment, and a load balancer should not
 // hear of that. So a copy that has been in sync may be behind for health::kGraceOfReadiness.
 //
+// A node that has just started is not ready either while the cluster waits for it to make up for a
+// lost node. Otherwise the next node could be taken away, with the last copy or a needed vote. Once
+// the node has been ready, later repairs do not count, or a loss could make all nodes unready.
+//
 // Thread-compatible.
 class Readiness {
  public:
@@ -23,6 +28,10 @@ class Readiness {
   bool IsBehind(const ServiceReport& report, const NodeId& self, Instant now) const;
 
  private:
+  bool IsAwaited(const ServiceReport& report, const ClusterView& view);
+
+  bool awaited_ = true;
+  std::optional<bool> began_empty_;
   Instant ready_at_ = Instant::InfiniteFuture();  // For the first time.
   uint64_t version_ = 0;                          // Of the view that `left_at_` follows.
   // When each copy has left its in-sync set, or InfiniteFuture while the copy is in that set.

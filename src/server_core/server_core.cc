@@ -18,8 +18,25 @@ namespace {
 
 // What SIGTERM has to be given, at most, before the process ends.
 constexpr absl::Duration kFarewell = absl::Seconds(5);
+// The same while a new copy is filled from this node. Kubernetes allows 30 s by default.
+constexpr absl::Duration kFarewellOfLastCopy = absl::Seconds(25);
 // A primary whose state machine has failed waits so long for a successor before its process ends.
 constexpr absl::Duration kLastWait = absl::Seconds(1);
+
+bool FillsFromLastCopy(const std::vector<placement::Shard>& shards, const ClusterView& view) {
+  using State = placement::Copy::State;
+  return std::ranges::any_of(shards, [&](const placement::Shard& shard) {
+    const auto has_other = [&](State state) {
+      return std::ranges::any_of(shard.copies, [&](const placement::Copy& copy) {
+        const NodeView* node = view.Find(copy.node);
+        return copy.state == state && copy.node != shard.primary && node != nullptr &&
+               node->health == Health::kOnline;
+      });
+    };
+    return shard.primary == view.self().id && has_other(State::kFilling) &&
+           !has_other(State::kInSync);
+  });
+}
 
 }  // namespace
 
@@ -125,7 +142,9 @@ void ServerCore::Stop() {
   const GrantHandlers& grants = group_ ? group_->grants : options_.service.grants;
   const bool drains = group_ || grants.revoked;  // A member also waits for its guards.
   const absl::Duration at_most =
-      kFarewell + (drains ? grants.release_timeout : absl::ZeroDuration());
+      (service_ && FillsFromLastCopy(service_->shards(), *node_->view()) ? kFarewellOfLastCopy
+                                                                         : kFarewell) +
+      (drains ? grants.release_timeout : absl::ZeroDuration());
   const bool again = std::exchange(stopping_, true);
   if (!group_) {
     if (again || !node_->Stop(at_most).ok()) ports_.exit();

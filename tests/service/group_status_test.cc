@@ -100,6 +100,21 @@ TEST_CASE("the metrics of a member count what its handlers hear, also when a lea
   CHECK(group.cluster.node("a").Measure().now.slots_covered == kSlotCount);
 }
 
+TEST_CASE("a group in which no slot has an owner is down, although its voters are there") {
+  WatchedGroup group;
+  ops::Overview overview = group.Look("a");
+  REQUIRE(ops::Assess(overview).state == ops::Assessment::State::kOk);
+  for (ops::Overview::Node& node : *overview.mutable_nodes()) {
+    node.mutable_own()->mutable_holding()->set_slots(0);
+    node.mutable_own()->set_has_arbiter(true);
+    node.mutable_own()->set_arbiter_trouble("the arbiter does not answer");
+  }
+  const ops::Assessment assessment = ops::Assess(overview);
+  CHECK(assessment.state == ops::Assessment::State::kDown);
+  CHECK(assessment.survives == -1);
+  CHECK_THAT(assessment.findings.at(0).remedy, Contains("arbiter"));
+}
+
 TEST_CASE("each member shows the slots that wait for a release, after a join and in a yield") {
   WatchedGroup group;
   CHECK(group.Releasing("a") == 0);

@@ -82,8 +82,19 @@ absl::Duration NodeHealth::NoteUsable(const NodeId& node, bool usable) {
   Outage& outage = outages_.try_emplace(node, Outage{now_, now_}).first->second;
   outage.last_noted = now_;
   // A node at whose address another one answers will hardly come back.
-  if (absences_.Replaced(node)) return absl::InfiniteDuration();
+  if (absences_.Replaced(node) || (outage.has_heir && absences_.Failed(node)))
+    return absl::InfiniteDuration();
   return std::max(absences_.AwayFor(node), now_ - outage.began);
+}
+
+// A pod that has lost its volume returns under a new id and at a new address. Its predecessor may
+// be missed only a node timeout after its end.
+void NodeHealth::NoteEmpty(const NodeId& node) {
+  for (auto& [absent, outage] : outages_) {
+    const absl::Duration away = absences_.AwayFor(absent);
+    if (away > absl::ZeroDuration() && absences_.PresentFor(node) < away + options_.node_timeout)
+      outage.has_heir = true;
+  }
 }
 
 }  // namespace clusterkit::record

@@ -58,6 +58,9 @@ class NodeHealth : private Part {
   // outage ends only when the node has been back for a node timeout, and until then the result is
   // zero.
   absl::Duration NoteUsable(const NodeId& node, bool usable);
+  // `node` can host copies, and has none. It takes the place of the nodes that have gone since
+  // about the time of its arrival or earlier, whose outages then count as endless.
+  void NoteEmpty(const NodeId& node);
   bool BacksOff(const NodeId& node) const { return back_offs_.Has(node, now_); }
   void BackOff(const NodeId& node) { back_offs_.Begin(node, now_); }
 
@@ -67,6 +70,7 @@ class NodeHealth : private Part {
  private:
   struct Outage {
     Instant began, last_noted;
+    bool has_heir = false;
   };
 
   FailureDetector& detector_;

@@ -200,6 +200,8 @@ std::vector<placement::Member> Placer::Nodes(const Content& content, HeardFrom h
       if (on_probation && health_.probations().Recovers(id)) node.since = absl::ZeroDuration();
       continue;
     }
+    if (!node.witness && !node.leaving && metadata_.index().HostedBy(id).empty())
+      health_.NoteEmpty(id);
     node.weight = static_cast<int>(report->hosting->weight);
     node.free_bytes = report->hosting->free_bytes.value_or(node.free_bytes);
     if (report->hosting->standby ||

@@ -9,6 +9,8 @@
 
 namespace clusterkit::record {
 
+// A copy that is not in sync yet counts too, because this node may have the only complete copy, and
+// its disk may not come back.
 bool RecordDecider::HostedMayHandOver() const {
   const Content& content = metadata_.content();
   return std::ranges::any_of(content.hosted, [&](const Member& other) {
@@ -16,7 +18,8 @@ bool RecordDecider::HostedMayHandOver() const {
     const Report* report = metadata_.ReportOf(NodeOf(other));
     return row.primary == ReplicaAt(table_.self_id(), row.shard) && report != nullptr &&
            !report->departs && metadata_.Reaches(report->seat) && !row.in_sync.open() &&
-           row.in_sync.AdmitsCopyAt(other.seat.node);
+           (row.in_sync.AdmitsCopyAt(other.seat.node) ||
+            (other.filling && !other.leaving && content.HasData(row)));
   });
 }
 
