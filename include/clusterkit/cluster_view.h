@@ -101,6 +101,7 @@ struct OwnSituation {
   std::shared_ptr<const ShardCopies> copies = nullptr;  // Null: no safe writes.
   std::shared_ptr<const RecordStatus> record = nullptr;  // Its voters are among the nodes.
   std::shared_ptr<const ServeLease> grant_lease = nullptr;  // Null: `lease`.
+  bool awaits_copy = false;
 };
 
 struct ViewedNodes;
@@ -138,6 +139,8 @@ class ClusterView {
   // This node owns slots, but has lost their data or has stepped down. The host must not serve
   // these slots, and must not copy what is here to replicas.
   bool data_missing() const { return own_.data_missing; }
+  // This node is a replica, and its host's latest report does not say Progress::synced.
+  bool awaits_copy() const { return own_.awaits_copy; }
   bool allow_reads_when_down() const { return own_.allow_reads_when_down; }
   // Slots that this node, a primary, gives away or receives.
   const OpenSlots& open_slots() const { return *own_.open_slots; }

@@ -64,7 +64,7 @@ struct KeyPresence {
 struct RouteQuery {
   absl::Span<const SlotId> slots;  // One per key. Empty: a command without keys, always served.
   bool write = false;
-  bool readonly = false;  // The client accepts stale reads from a replica.
+  bool readonly = false;  // The client accepts stale reads from a replica that has a copy.
   bool asking = false;    // The client was sent here by Ask.
   // This is what moves keys: it runs at either end of an open slot, whatever is there.
   bool migrates = false;

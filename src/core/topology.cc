@@ -9,18 +9,20 @@ namespace clusterkit {
 
 const std::shared_ptr<const ClusterView>& Topology::View() {
   const Serving& serving = shard_.serving;
+  const bool awaits_copy = table_.self().role == Role::kReplica && !shard_.copy.progress().synced;
   const bool current =
       view_ != nullptr && !table_.view_outdated() && view_->state() == serving.state() &&
       view_->down_reason() == serving.reason() &&
       view_->data_missing() == shard_.data_guard.active() && lease_ == serving.lease().get() &&
       &view_->open_slots() == shard_.slot_marks.open().get() &&
-      &view_->copies() == shard_.copy_sets.copies().get() && view_->record() == record_.get();
+      &view_->copies() == shard_.copy_sets.copies().get() && view_->record() == record_.get() &&
+      view_->awaits_copy() == awaits_copy;
   if (current) return view_;
   lease_ = serving.lease().get();
   view_ = table_.BuildView(
       ++version_, {serving.state(), serving.reason(), shard_.data_guard.active(),
                    options_.allow_reads_when_down, serving.lease(), shard_.slot_marks.open(),
-                   shard_.copy_sets.copies(), record_, serving.grant_lease()});
+                   shard_.copy_sets.copies(), record_, serving.grant_lease(), awaits_copy});
   return view_;
 }
 

@@ -62,7 +62,7 @@ RouteDecision Route(const ClusterView& view, const RouteQuery& query, Instant no
     return Serve{};
   }
   const bool stale_read = query.readonly && !query.write && self.role == Role::kReplica;
-  if (stale_read && self.primary == owner->id) return Serve{};
+  if (stale_read && self.primary == owner->id && !view.awaits_copy()) return Serve{};
   return Moved{slot, owner->id, owner->client};
 }
 

@@ -25,6 +25,7 @@ struct Scene {
   Health health_of_2 = Health::kOnline;
   Instant serve_until = kNow + absl::Milliseconds(1);
   OpenSlots open_slots;
+  bool awaits_copy = false;
 
   RouteDecision Ask(std::vector<SlotId> slots, bool write = false, bool readonly = false) const {
     RouteQuery query;
@@ -60,7 +61,7 @@ struct Scene {
         1, TestNode(self), std::move(nodes), std::move(map),
         {state, state == ClusterState::kOk ? DownReason::kNone : DownReason::kMinority,
          data_missing, allow_reads_when_down, std::move(lease),
-         std::make_shared<const OpenSlots>(open_slots)});
+         std::make_shared<const OpenSlots>(open_slots), nullptr, nullptr, nullptr, awaits_copy});
   }
 };
 
@@ -271,6 +272,13 @@ TEST_CASE("what was executed may be acknowledged only before the lease ends") {
   REQUIRE_FALSE(MayAcknowledge(view, kNow));
   lease->Revoke();
   REQUIRE_FALSE(MayAcknowledge(view, kNow - absl::Nanoseconds(1)));
+}
+
+TEST_CASE("a replica without a copy redirects a client that accepts stale reads") {
+  Scene scene;
+  scene.self = 3;
+  scene.awaits_copy = true;
+  CHECK(scene.Ask({kMine}, /*write=*/false, /*readonly=*/true) == MovedTo(1, kMine));
 }
 
 }  // namespace
