@@ -112,10 +112,10 @@ class Node {
   // thread, provided that nothing else uses the node and its transport until it returns. In a
   // cluster with a record, the peers then do not take the node for failed. Calls no observer.
   void ReportBusy(absl::Duration held);
-  // Whether this node holds the data of the slots that it owns. Without a report it counts as
-  // holding them. Right after each start of a node that owns slots, report `false` unless all of
-  // the data is there. If an old copy is left, a snapshot for example, first report its progress as
-  // synced (ReportReplication), and then `false`.
+  // Whether this node holds the data of the slots that it owns. Report it right after Start, before
+  // the loop runs: a node that starts with slots and gets no report by then takes that for `false`.
+  // Report `true` only if all of the data is there. If an old copy is left, a snapshot for example,
+  // first report its progress as synced (ReportReplication), and then `false`.
   //
   // After `false` the node does not serve while a replica has more data than is here, and asks the
   // replicas to replace it (DataGuardChanged). What the winner lacks is lost. So a replica whose

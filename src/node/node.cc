@@ -108,6 +108,7 @@ class Node::Impl final : public Transport::Handler, public Pump::Source {
                                                  deps.store, deps.observer, &views_, deps.trace});
     if (core_->options().group) state_ = std::make_shared<MemberState>(*deps.loop);
     group_ = MemberState::Handle(state_);
+    began_as_owner_ = state_ == nullptr && views_.Latest()->self().slot_count > 0;
   }
   ~Impl() override { pump_->Close(); }
 
@@ -141,6 +142,12 @@ class Node::Impl final : public Transport::Handler, public Pump::Source {
 
   absl::Status Depart(Departure kind, absl::Duration at_most) {
     return Command([&](NodeCore& core, Instant now) { return core.Depart(kind, at_most, now); });
+  }
+
+  void ReportDataPresent(bool present) {
+    // The core begins with `true`.
+    if (!std::exchange(data_reported_, true) && present) return;
+    Report([&](NodeCore& core, Instant now) { core.ReportDataPresent(present, now); });
   }
 
   void ReportBusy(absl::Duration held) { pump_->SendAside(core_->BusyFrames(held)); }
@@ -291,6 +298,7 @@ class Node::Impl final : public Transport::Handler, public Pump::Source {
   Ready TakeReady() override { return core_->TakeReady(); }
   void OnSaved(uint64_t number, Instant now) override { core_->OnSaved(number, now); }
   void OnTick(Instant now) override {
+    DoubtUnreportedData(now);
     core_->OnTick(now);
     if (auto text = failover_warning_.Check(*views_.Latest(), core_->options(), now)) {
       pump_->Warn(*std::move(text));
@@ -311,6 +319,12 @@ class Node::Impl final : public Transport::Handler, public Pump::Source {
   void OnStopped() override { core_->EndAuthority(); }
 
  private:
+  // The loop runs, so the host has had its chance. Replicas must not copy what may be nothing.
+  void DoubtUnreportedData(Instant now) {
+    if (!std::exchange(data_reported_, true) && began_as_owner_)
+      core_->ReportDataPresent(false, now);
+  }
+
   // Who is not on this machine has to prove who it is, unless the bus is open.
   void CloseToOthers(NodeCore& core, Instant now) {
     for (const LinkId link : std::exchange(from_elsewhere_, {})) {
@@ -333,6 +347,7 @@ class Node::Impl final : public Transport::Handler, public Pump::Source {
 
   // All that the dialect made of some bytes, and the error that ended them.
   void Hear(NodeCore& core, LinkId link, const absl::Status& status, Instant now) {
+    DoubtUnreportedData(now);
     for (const Frame& frame : heard_) {
       ++received_[static_cast<size_t>(KindOf(frame))].frames;
       if (std::holds_alternative<Hello>(frame)) TellSocket(link);
@@ -362,6 +377,8 @@ class Node::Impl final : public Transport::Handler, public Pump::Source {
   std::array<Metrics::Traffic, kFrameKinds> received_{};
   CountBy<FrameRefusal> refused_;
   uint64_t bytes_unreadable_ = 0;
+  bool began_as_owner_ = false;  // Of slots with data.
+  bool data_reported_ = false;
 };
 
 absl::StatusOr<std::unique_ptr<Node>> Node::Start(const Options& options, const Deps& deps) {
@@ -432,7 +449,7 @@ void Node::ReportHostAlive() {
 }
 void Node::ReportBusy(absl::Duration held) { impl_->ReportBusy(held); }
 void Node::ReportDataPresent(bool present) {
-  impl_->Report([&](NodeCore& core, Instant now) { core.ReportDataPresent(present, now); });
+  impl_->ReportDataPresent(present);
 }
 void Node::StepDown(const std::vector<NodeId>& successors) {
   impl_->Report([&](NodeCore& core, Instant now) { core.ReportStepDown(successors, now); });

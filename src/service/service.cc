@@ -128,6 +128,7 @@ absl::Status Service::Impl::Start(Node* node, const Endpoint& listen) {
   if (ports.calls != nullptr)
     context_.process().harmful.Start(node->view()->self().id, ports.calls->Notes(), context_.Now());
   TellHarmfulCalls(*node);  // The first call may end this process, too.
+  node->ReportDataPresent(true);  // A copy that finds its data lost says so when it is opened.
   CLUSTERKIT_RETURN_IF_ERROR(plane_->Start(node, listen));
   Tick();
   return absl::OkStatus();

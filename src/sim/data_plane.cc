@@ -199,7 +199,7 @@ class DataPlane::Impl::Host final : public Observer, public Transport::Handler {
       data_.present = false;
       Report();
     }
-    if (!data_.present) node().ReportDataPresent(false);
+    node().ReportDataPresent(data_.present);
     // If the port is taken the node has no replicas; there is nobody to tell.
     (void)transport_->Listen(node().options().client, this);
     port_ = node().options().client.port;

@@ -75,6 +75,7 @@ absl::Status Machine::Start() {
     return node.status();
   }
   process_->node = *std::move(node);
+  if (process_->host == nullptr) process_->node->ReportDataPresent(true);  // There is none to lose.
   return absl::OkStatus();
 }
 

@@ -83,4 +83,5 @@ clusterkit_test(node_test LABEL unit
     node_test.cc
     failed_saves_test.cc
     pump_test.cc
+    restarted_owner_test.cc
   LINK clusterkit::node clusterkit::wire)
