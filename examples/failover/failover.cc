@@ -1,5 +1,5 @@
 // A primary counts, and its replicas copy the count. Kill the primary, and a replica counts on:
-//   failover 7001 & failover 7002 7001 & failover 7003 7001 &
+//   failover 7001 new & failover 7002 7001 & failover 7003 7001 &
 // docs/embedding.md explains each part.
 #include <cstdint>
 #include <iostream>
@@ -104,7 +104,7 @@ class Counter : public ck::Observer {
 };
 
 int main(int argc, char** argv) {
-  const std::string usage = "usage: failover PORT [PORT-TO-JOIN]\n", last = argv[argc - 1];
+  const std::string usage = "usage: failover PORT [new | PORT-TO-JOIN]\n", last = argv[argc - 1];
   if (last == "--help" || last == "-h") return std::cout << usage, 0;
   const auto parse = [](const std::string& word) {  // Zero if the word is no usable port.
     int number = 0;
@@ -112,7 +112,8 @@ int main(int argc, char** argv) {
   };
   const auto at = [](int port) { return ck::Endpoint{"127.0.0.1", static_cast<uint16_t>(port)}; };
   const int port = argc > 1 ? parse(argv[1]) : 0, port_to_join = parse(last);
-  if (argc > 3 || port == 0 || port_to_join == 0) return std::cerr << usage, 2;
+  const bool begins = argc == 3 && last == "new";
+  if (argc > 3 || port == 0 || (port_to_join == 0 && !begins)) return std::cerr << usage, 2;
 
   ck::Options options = ck::Options::Loopback();
   options.cluster_name = "counter";
@@ -137,8 +138,9 @@ int main(int argc, char** argv) {
   counter.Attach(node);
 
   if (node.view()->slots().AssignedCount() == 0) {  // Later starts find the cluster in the file.
+    if (argc == 2) return std::cerr << "this node knows no cluster\n" << usage, 2;
     const auto all_slots = ck::SlotSet::Of({{0}, {ck::kSlotCount - 1}});
-    const auto begun = argc == 2 ? node.AddSlots(all_slots) : node.Meet(at(port_to_join + 10000));
+    const auto begun = begins ? node.AddSlots(all_slots) : node.Meet(at(port_to_join + 10000));
     if (!begun.ok()) return std::cerr << begun << "\n", 1;
   }
 

@@ -18,7 +18,7 @@ class Failover(ExampleTest):
         self.ports = free_ports(3)
         # The replicas start first, so their first Meet may find nobody.
         self.replicas = [self.start("failover", port, self.ports[0]) for port in self.ports[1:]]
-        self.primary = self.start("failover", self.ports[0])
+        self.primary = self.start("failover", self.ports[0], "new")
         self.primary.wait_for("I am a primary, 3 voting")
         self.copied = min(count_in(replica.wait_for("I am a replica, 3 voting"))
                           for replica in self.replicas)
@@ -39,6 +39,10 @@ class Failover(ExampleTest):
         self.assertGreaterEqual(count, self.copied)  # The winner may print before it first counts.
         again = self.start("failover", self.ports[0])
         self.assertGreater(count_in(again.wait_for("I am a replica, 3 voting")), count)
+
+    def test_a_node_without_its_file_takes_no_slots_unless_it_is_told_to(self):
+        lost = self.start("failover", free_ports(1)[0])
+        self.assertEqual(lost.process.wait(30), 2)
 
     def test_a_frozen_primary_is_replaced_and_wakes_as_a_replica(self):
         self.primary.process.send_signal(signal.SIGSTOP)
