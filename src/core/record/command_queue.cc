@@ -116,6 +116,8 @@ absl::Status CommandQueue::FinishImport(const SlotSet& slots) {
 absl::Status CommandQueue::BindSlots(const SlotSet& slots, const NodeId& owner) {
   CLUSTERKIT_RETURN_IF_ERROR(moves_.CheckNewOwner(owner));
   if (owner == table_.self_id()) return CompleteImport(slots);
+  // redis-cli's fix removes a slot from this node's view, and then names its owner.
+  if (slots.Intersects(unbound_)) hidden_until_ = now_;
   const SlotSet own = Common(slots, table_.OwnSlots());
   return own.Empty() ? absl::OkStatus() : Add({Kind::kGiveSlots, own, owner});
 }
