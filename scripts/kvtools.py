@@ -304,6 +304,9 @@ def die_with_parent() -> None:
 class Server:
     """One server process with a directory of its own; survives restarts of the process."""
 
+    # Whether a kvserver in a cluster gets `safe-writes no`, unless its arguments name a mode.
+    as_redis = True
+
     def __init__(self, program: str, directory: pathlib.Path, port: int,
                  arguments: Sequence[str] = (), host: str = HOST) -> None:
         self.program, self.directory, self.port, self.host = program, directory, port, host
@@ -324,8 +327,12 @@ class Server:
         """Starts it; waits until it answers, unless `wait` is zero."""
         assert not self.running()
         self.forget_connection()
+        command = [self.program, *self.arguments]
+        if (self.as_redis and "kvserver" in pathlib.Path(self.program).name
+                and "--cluster-enabled" in command and "--safe-writes" not in command):
+            command += ["--safe-writes", "no"]
         with open(self.log_path, "ab") as log:
-            self.process = subprocess.Popen([self.program, *self.arguments],
+            self.process = subprocess.Popen(command,
                                             stdin=subprocess.DEVNULL, stdout=log,
                                             stderr=subprocess.STDOUT, cwd=self.directory,
                                             preexec_fn=self.prepare)

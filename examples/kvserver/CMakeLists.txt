@@ -2,6 +2,8 @@
 add_library(kvserver_lib STATIC
   cluster/cluster_host.cc
   cluster/cluster_host.h
+  cluster/cluster_mode.cc
+  cluster/cluster_mode.h
   cluster/command_util.h
   cluster/commands.cc
   cluster/commands.h
@@ -34,6 +36,8 @@ add_library(kvserver_lib STATIC
   cluster/shards_text.cc
   cluster/slot_jobs.cc
   cluster/slot_jobs.h
+  cluster/slot_run.cc
+  cluster/slot_run.h
   cluster/slot_sender.cc
   cluster/slot_sender.h
   cluster/target_link.cc
@@ -143,16 +147,18 @@ add_library(kvserver_lib STATIC
   replication/primary.cc
   replication/primary.h
   replication/replica.cc
-  replication/safe_writes.cc
   replication/replica.h
   replication/replication.cc
   replication/replication.h
+  replication/safe_writes.cc
   replication/standalone.cc
   replication/standalone.h
   replication/state.cc
   replication/state.h
   replication/wait.cc
   replication/wait.h
+  server/append_log.cc
+  server/append_log.h
   server/blocked_clients.cc
   server/blocked_clients.h
   server/busy_poll.cc
@@ -186,11 +192,15 @@ add_library(kvserver_lib STATIC
   server/key_locks.h
   server/log.cc
   server/log.h
+  server/log_records.cc
+  server/log_records.h
   server/loop_handles.h
   server/pause.cc
   server/pause.h
   server/persistence.cc
   server/persistence.h
+  server/private_files.cc
+  server/private_files.h
   server/pubsub.cc
   server/pubsub.h
   server/rdb_file.cc
@@ -206,6 +216,8 @@ add_library(kvserver_lib STATIC
   server/server_clients.cc
   server/server_listen.cc
   server/server_waiting.cc
+  server/snapshot_writer.cc
+  server/snapshot_writer.h
   server/stats.h
   server/task_queue.cc
   server/task_queue.h

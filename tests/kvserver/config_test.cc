@@ -137,8 +137,8 @@ TEST_CASE("a directive of Redis without effect is accepted, remembered and warne
   CHECK(parsed.config.without_effect.at("locale-collate") == "\"\"");
 }
 
-TEST_CASE("what would be persisted is warned about, and switching it off is not") {
-  CHECK(Parse("appendonly yes").warnings.size() == 1);
+TEST_CASE("the directives of persistence take effect, so none is warned about") {
+  CHECK(Parse("appendonly yes\nappendfsync always").warnings.empty());
   CHECK(Parse("appendonly no").warnings.empty());
   CHECK(Parse("save 3600 1").warnings.empty());
   CHECK(Parse("save \"\"").warnings.empty());

@@ -5,7 +5,8 @@ find_package(Python3 REQUIRED COMPONENTS Interpreter)
 # With sanitizers servers are several times slower; what is only about the dialogue with stock
 # tools is not tested a second time there.
 set(subjects startup blocking cluster redis replication resync snapshots stale_copies transactions
-             failover found_files hostile pubsub safe_writes soak_checker state_file tls)
+             failover found_files hostile pubsub safe_writes soak_checker state_file tls
+             append_log defaults)
 if(CLUSTERKIT_HAS_HTTP)
   list(APPEND subjects http status_page)
 endif()
@@ -34,6 +35,14 @@ if(TARGET kvserver)
     endif()
   endforeach()
   if(NOT CLUSTERKIT_SANITIZE)
+    # What operators do with stock tools, once more in the default mode.
+    foreach(run operator reshard "handover;ByShutdown;Everything")
+      list(POP_FRONT run subject)
+      add_test(NAME process_default_${subject}
+        COMMAND ${Python3_EXECUTABLE} -B ${CMAKE_CURRENT_SOURCE_DIR}/test_${subject}.py ${run})
+      set_tests_properties(process_default_${subject} PROPERTIES LABELS process TIMEOUT 600
+        ENVIRONMENT "KVSERVER=$<TARGET_FILE:kvserver>;KVSERVER_DEFAULT_MODE=1")
+    endforeach()
     add_test(NAME process_storm
       COMMAND ${Python3_EXECUTABLE} -B ${CMAKE_CURRENT_SOURCE_DIR}/storm.py 60)
     set_tests_properties(process_storm PROPERTIES LABELS process TIMEOUT 600
@@ -72,7 +81,8 @@ endif()
 clusterkit_slow_tests(process_handover process_hostile process_load process_migrate
                       process_mixed_cluster process_reshard process_slot_moves process_storm
                       process_tls_failover process_tls_mixed_cluster process_tls_pubsub
-                      process_redis process_replication process_snapshots process_tls)
+                      process_redis process_replication process_snapshots process_tls
+                      process_default_handover process_default_operator process_default_reshard)
 clusterkit_long_tests(process_handover process_hostile process_load process_mixed_cluster
                       process_operator process_redis process_replication process_reshard
                       process_slot_moves process_snapshots process_storm process_tls

@@ -32,6 +32,9 @@ if os.environ.get("KVSERVER_TLS"):
 # valkey-server. Several programs, with commas between them, take turns.
 MIXED_WITH = os.environ.get("KVSERVER_MIXED_WITH", "")
 
+# With KVSERVER_DEFAULT_MODE set, clusters have safe writes instead of Redis's own protocol.
+Server.as_redis = not os.environ.get("KVSERVER_DEFAULT_MODE")
+
 # So that DEBUG may be used; refused by default.
 DEBUG = ("--enable-debug-command", "yes")
 

@@ -65,6 +65,31 @@ class Files(Case):
         low.call("SAVE")
         self.assertEqual((low.directory / "dump.rdb.kept-1").read_bytes(), backup.read_bytes())
 
+    def test_a_second_server_may_not_share_a_snapshot(self):
+        first = self.started()
+        second = self.server(name=first.directory.name)
+        self.assert_refused(self.run_to_end(*second.arguments), "its own dir or dbfilename")
+        second.arguments += ["--dbfilename", "second.rdb"]
+        second.start()
+
+    def test_a_primary_does_not_start_from_the_snapshot_of_another_shard(self):
+        low, high = self.two_primaries()
+        self.wait_write(low, LOW, "saved")
+        for server in (low, high):
+            server.call("SAVE")
+            server.kill()
+        shutil.copy(high.directory / "dump.rdb", low.directory)
+        self.assert_refused(self.run_to_end(*low.arguments), "is of another shard of this cluster")
+
+    def test_other_users_cannot_read_the_files_with_data(self):
+        server = self.owner_of_all("--appendonly", "yes", "--safe-writes", "auto",
+                                   "--save", "60 1", "--logfile", "own.log")
+        self.wait_write(server, LOW, "secret")
+        server.stop(30)
+        names = ("dump.rdb", "dump.rdb.copy", "own.log", "appendonlydir")
+        for path in (*map(server.directory.joinpath, names), *server.directory.glob("append*/*")):
+            self.assertEqual(path.stat().st_mode & 0o077, 0, path)
+
     def test_the_snapshot_of_a_shard_that_a_node_has_left_is_no_backup(self):
         primary, replica = self.owner_of_all(), self.started(*CLUSTER)
         self.wait_write(primary, LOW, "of the shard")
@@ -92,9 +117,10 @@ class Files(Case):
         self.assertEqual((server.directory / "dump.rdb.kept-1").read_bytes(), b"a backup")
 
     def test_an_append_only_file_with_more_than_the_snapshot_is_refused(self):
-        server = self.started("--appendonly", "yes")
+        server = self.started()
         server.call("SAVE")
         server.kill()
+        server.arguments += ["--appendonly", "yes"]
         snapshot = server.directory / "dump.rdb"
         log = server.directory / "appendonlydir" / "appendonly.aof.1.incr.aof"
         log.parent.mkdir()
@@ -107,6 +133,8 @@ class Files(Case):
         os.utime(log, (999, 999))
         server.start()
         server.kill()
+        for own in log.parent.glob("kvserver-*"):
+            own.unlink()
         snapshot.unlink()
         self.assert_refused(self.run_to_end(*server.arguments), "dump.rdb does not exist")
 

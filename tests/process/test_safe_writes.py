@@ -166,11 +166,13 @@ class SwitchedOn(harness.ProcessTest):
         with Load(nodes.servers) as load:
             for server in nodes.servers:
                 self.assertEqual(server.info("replication")["safe_writes"], "off")
-                server.call("CONFIG", "SET", "safe-writes", "yes")
+                server.call("CONFIG", "SET", "safe-writes", "on-request")
                 time.sleep(0.2)
             for primary in nodes.primaries():
                 wait_until(lambda: primary.info("replication")["safe_writes"] == "ready", 20,
                            f"{primary.port} has safe writes")
+            for server in nodes.servers:
+                server.call("CONFIG", "SET", "safe-writes", "yes")
             before = load.acknowledged
             wait_until(lambda: load.acknowledged > before + 200, 20, "writes go on")
         self.assertEqual(load.failures, [])

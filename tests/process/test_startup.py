@@ -192,7 +192,8 @@ class Refusals(harness.ProcessTest):
         path = first.directory / "nodes.conf"
         wait_until(path.exists, 5, "its identity is saved")
         state = path.read_bytes()
-        result = self.run_to_end(*self.arguments(free_ports(1)[0], first.directory))
+        result = self.run_to_end(*self.arguments(free_ports(1)[0], first.directory),
+                                 "--dbfilename", "other.rdb")
         self.assert_refused(result, "nodes.conf")
         self.assertEqual(path.read_bytes(), state)
         self.assertEqual(first.call("PING"), "PONG")

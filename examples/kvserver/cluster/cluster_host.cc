@@ -37,6 +37,7 @@ constexpr int64_t kMaxAliveIntervalMs = 1000;
 // A process that hands over ends when it was asked nothing for so long, or after so long.
 constexpr int64_t kQuietMs = 100;
 constexpr int64_t kMostDrainMs = 1000;
+constexpr int64_t kBetweenRecoveriesMs = 900;
 constexpr std::chrono::milliseconds kBetweenLooks{10};
 
 // Beside the snapshot.
@@ -76,7 +77,7 @@ constexpr absl::Duration kFirstLeaseWait = absl::Seconds(1);
 // --- Start and end -------------------------------------------------------------------------------
 
 absl::StatusOr<std::unique_ptr<ClusterHost>> ClusterHost::Start(Server& server) {
-  const Config config = server.config();
+  const Config& config = server.config();
   if (config.cluster_port == 0 && config.main_port() > kMaxPort - kBusPortOffset) {
     return absl::InvalidArgumentError(absl::StrCat(
         "The port is too high for cluster mode: the bus uses it plus ", kBusPortOffset,
@@ -92,8 +93,8 @@ absl::StatusOr<std::unique_ptr<ClusterHost>> ClusterHost::Start(Server& server) 
   if (!status.ok()) return status;
   const std::optional<RdbHead>& loaded = server.persistence().loaded();
   if (loaded.has_value() && !host->OwnSnapshot()) {
-    status =
-        SettleForeignSnapshot(config.dbfilename, *loaded, *host->node_->view(), server.keyspace());
+    status = SettleForeignSnapshot(server.persistence().loaded_path(), *loaded,
+                                   *host->node_->view(), server.keyspace());
     if (!status.ok()) return status;
   }
   host->JoinData();
@@ -106,13 +107,15 @@ ClusterHost::ClusterHost(Server& server)
       replication_(server, *this),
       message_links_(server),
       slot_sender_(*this),
+      slot_run_(*this),
+      mode_(server.config()),
       alive_timer_(server.loop(), [this] { ReportAlive(); }),
       lost_slots_timer_(server.loop(), [this] { DropLostKeys(); }) {}
 
 ClusterHost::~ClusterHost() {
   const Persistence& saved = server_.persistence();
   const bool whole = saved.saves() > 0 && saved.last_ok() && saved.changes_since_save() == 0;
-  if (whole && server_.config().safe_writes != SafeWritesMode::kNo) {
+  if (whole && server_.config().safe_writes_in_force() != SafeWritesMode::kNo) {
     KeepCopyNumber(CopyFile(server_.config()), replication_.data());
   }
   server_.executor().set_gate(nullptr);
@@ -137,6 +140,8 @@ absl::Status ClusterHost::StartNode(const Config& config) {
   if (!store.ok()) return StoreFault(store.status(), config.cluster_config_file);
   store_ = *std::move(store);
   if (absl::Status status = CheckCopyFormat(CopyFile(config)); !status.ok()) return status;
+  // The data thread waits for this function.
+  if (absl::Status status = mode_.Load(); !status.ok()) return NodeFault(status);
   clusterkit::Options options = OptionsFor(config);
   options.bus_listen = BusListenAddress(config);
   const bool redis = config.cluster_bus == ClusterBus::kRedis;
@@ -160,12 +165,14 @@ absl::Status ClusterHost::StartNode(const Config& config) {
   if (OwnSnapshot()) {
     const RdbHead& head = *server_.persistence().loaded();
     kept_copy_ = TakeCopyNumber(CopyFile(config), head.stream_id, head.offset);
+    const bool safe = config.safe_writes_in_force() != SafeWritesMode::kNo;
+    if (safe && kept_copy_ == 0) kept_copy_ = server_.persistence().log().kept_copy();
     clusterkit::ReplicationStatus status;
     status.progress = {clusterkit::Epoch{head.history}, head.offset, /*synced=*/true};
     status.copy = kept_copy_;
     node_->ReportReplication(status);
   }
-  if (node_->view()->self().slot_count > 0 && kept_copy_ == 0) node_->ReportDataPresent(false);
+  if (node_->view()->self().slot_count > 0) node_->ReportDataPresent(kept_copy_ != 0);
   return absl::OkStatus();
 }
 
@@ -175,6 +182,8 @@ void ClusterHost::JoinData() {
   server_.executor().set_cluster(this);
   server_.executor().set_message_relay(this);
   server_.AddCron([this] { FollowView(); });
+  server_.AddCron([this] { FollowMode(); });
+  server_.OnClientClosed([this](const Client& client) { slot_run_.EndIfOf(client.id); });
   AddClusterCommands(server_.commands());
   AddReplicationCommands(server_.commands());
   AddReplicationInfo(server_, replication_);
@@ -187,7 +196,7 @@ void ClusterHost::JoinData() {
     replication_.Adopt(*server_.persistence().loaded());
     if (kept_copy_ != 0) replication_.TakeUpCopy(kept_copy_);
   }
-  server_.persistence().set_source([this] { return replication_.Describe(); });
+  replication_.StartPersistence(adopted);
   const NodeView& self = view().self();
   if (self.role == Role::kReplica && self.primary.has_value()) {
     replication_.Follow(*self.primary, /*other_shard=*/!adopted);
@@ -213,10 +222,24 @@ void ClusterHost::Post(absl::AnyInvocable<void(Node&) &&> work) {
   });
 }
 
+void ClusterHost::PostInTurn(absl::AnyInvocable<void(Node&) &&> work) {
+  if (!slot_run_.Settles()) return Post(std::move(work));
+  const auto waiting = std::make_shared<absl::AnyInvocable<void(Node&) &&>>(std::move(work));
+  server_.RunAfter(kBetweenLooks, [this, waiting] { PostInTurn(std::move(*waiting)); });
+}
+
 void ClusterHost::Ask(Client& client, absl::AnyInvocable<Answer(Node&) &&> work, Shown shown) {
+  slot_run_.Interrupt();
+  // A change of slots can end the lease until the voters have committed that change.
+  if (view().record() != nullptr && view().self().slot_count > 0) ExpectLease();
+  AskAmidRun(client, std::move(work), std::move(shown));
+}
+
+void ClusterHost::AskAmidRun(Client& client, absl::AnyInvocable<Answer(Node&) &&> work,
+                             Shown shown) {
   client.Block();
   server_.busy_poll().AwaitAnswer();
-  Post(
+  PostInTurn(
       [this, id = client.id, work = std::move(work), shown = std::move(shown)](Node& node) mutable {
         Answer answer = std::move(work)(node);
         if (shown != nullptr && shown(*node.view())) return PostAnswer(id, std::move(answer));
@@ -258,8 +281,9 @@ void ClusterHost::PostAnswer(ClientId id, Answer answer) {
 void ClusterHost::AskReport(Client& client,
                             absl::AnyInvocable<void(const ClusterReport&, ReplyWriter&)> write) {
   client.Block();
-  Post([this, id = client.id, type = server_.config().cluster_preferred_endpoint_type,
-        write = std::move(write)](Node& node) mutable {
+  slot_run_.EndIfOf(client.id);
+  PostInTurn([this, id = client.id, type = server_.config().cluster_preferred_endpoint_type,
+              write = std::move(write)](Node& node) mutable {
     // Only the copy is made on the node's thread; printing a large cluster takes longer.
     PostAnswer(id,
                [report = ClusterReport{node.Status(), node.Measure(), node.view(), type},
@@ -295,10 +319,24 @@ void ClusterHost::ReportSlotsTransferred(uint64_t number, const clusterkit::Slot
   Post([number, slots](Node& node) { node.ReportSlotsTransferred(number, slots); });
 }
 
+void ClusterHost::FollowMode() {
+  if (mode_.Follow(view(), NowMs())) OnDirective("safe-writes");
+  if (view().copies().state != clusterkit::ShardCopies::State::kOff) unsafe_since_.reset();
+  const Config& config = server_.config();
+  if (config.safe_writes == SafeWritesMode::kAuto && config.cluster_has_safe_writes &&
+      view().data_missing() && NowMs() >= next_recovery_ms_) {
+    next_recovery_ms_ = NowMs() + kBetweenRecoveriesMs;
+    Post(GoOnIfAllCopiesAreLost);
+  }
+}
+
 void ClusterHost::OnDirective(std::string_view directive) {
   const bool ours = directive.substr(0, 8) == "cluster-" || directive == "replica-priority" ||
                     directive.substr(0, 11) == "safe-writes";
   if (!ours) return;
+  if (const absl::Status status = mode_.Store(); !status.ok()) {
+    Log(LogLevel::kWarning, absl::StrCat("Can't store the mode of writes: ", status.message()));
+  }
   ReportAlive();
   Post([this, options = OptionsFor(server_.config())](Node& node) mutable {
     transport_->LimitQueues(options.max_link_queue_bytes);
@@ -367,6 +405,9 @@ void ClusterHost::Act(const clusterkit::Event& event) {
 }
 
 void ClusterHost::OnOwnRole(const clusterkit::RoleChanged& event) {
+  lease_due_ = {};
+  unsafe_since_.reset();
+  slot_run_.End();
   if (left_) return;  // About to end; what it holds does not matter any more.
   if (event.shard_changed) server_.persistence().SetAside();
   if (event.to == Role::kReplica) {
@@ -398,12 +439,16 @@ void ClusterHost::ReportPause() {
   server_.RunAfter(std::chrono::milliseconds(0), [this] {
     const Pause& pause = server_.pause();
     const bool obeyed = pause.has(Pause::Reason::kManualFailover) && pause.in_effect();
+    if (obeyed && replication_.HastenSafeWrites()) {
+      return server_.RunAfter(kBetweenLooks, [this] { ReportPause(); });
+    }
     replication_.ObeyPause(obeyed ? write_pause_ : 0);
   });
 }
 
 // Before the process ends a replica takes over, if there is one and time.
 void ClusterHost::Leave(std::function<void()> done) {
+  slot_run_.End();
   const NodeView& self = view().self();
   // One of only two voters of a record, or the only one, passes its vote on.
   const bool vote_needed =

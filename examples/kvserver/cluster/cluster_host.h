@@ -20,9 +20,11 @@
 #include "clusterkit/uv/uv.h"
 #include "clusterkit/view_publisher.h"
 #include "clusterkit/wire/protobuf_codec.h"
+#include "kvserver/cluster/cluster_mode.h"
 #include "kvserver/cluster/message_links.h"
 #include "kvserver/cluster/report.h"
 #include "kvserver/cluster/slot_jobs.h"
+#include "kvserver/cluster/slot_run.h"
 #include "kvserver/cluster/slot_sender.h"
 #include "kvserver/replication/replication.h"
 #include "kvserver/server/command_gate.h"
@@ -82,6 +84,15 @@ class ClusterHost final : public CommandGate,
   void AskReport(Client& client,
                  absl::AnyInvocable<void(const ClusterReport&, ReplyWriter&)> write);
 
+  // --- For slots that a tool moves -------------------------------------------------------------
+  SlotRun& slot_run() { return slot_run_; }
+  // As Ask, which would end the run.
+  void AskAmidRun(Client& client, absl::AnyInvocable<Answer(clusterkit::Node&) &&> work,
+                  Shown shown = nullptr);
+  void Post(absl::AnyInvocable<void(clusterkit::Node&) &&> work);  // From any thread.
+  // This primary is about to be without its lease for a moment. Its clients are to wait.
+  void ExpectLease();
+
   // --- For slots that move by themselves -----------------------------------------------------
   void ReportSlotsTransferred(uint64_t number, const clusterkit::SlotSet& slots);
   // The config epoch under which this node may change what it holds. Empty: it may not.
@@ -110,7 +121,8 @@ class ClusterHost final : public CommandGate,
   void OnWarning(std::string_view text) override;
   void OnRecordEvent(const clusterkit::RecordEvent& event, clusterkit::Instant now) override;
   void Act(const clusterkit::Event& event);
-  void Post(absl::AnyInvocable<void(clusterkit::Node&) &&> work);  // From any thread.
+  // As Post, but only when a SlotRun that has ended has taken effect.
+  void PostInTurn(absl::AnyInvocable<void(clusterkit::Node&) &&> work);
   void PostAnswer(ClientId id, Answer answer);
 
   // On the data thread.
@@ -134,6 +146,9 @@ class ClusterHost final : public CommandGate,
   GateVerdict Verdict(clusterkit::RouteDecision decision, std::string* refusal);
   bool LapsedForNow(const GateQuery& query, const clusterkit::RouteDecision& decision) const;
   bool AwaitsFirstLease(const clusterkit::RouteDecision& decision);
+  GateVerdict HoldBriefly();
+  GateVerdict AwaitSafeWrites(const Client& client, std::string* refusal);
+  void FollowMode();
   void OnDirective(std::string_view directive);
   clusterkit::Instant Now() const { return loop_.Now(); }
 
@@ -164,17 +179,22 @@ class ClusterHost final : public CommandGate,
   std::atomic<int> told_ = 0;  // See Tell().
 
   // The data thread's part.
-  uint64_t kept_copy_ = 0;  // the number of a copy that outlasted a planned restart; 0: none did
+  uint64_t kept_copy_ = 0;  // the number of a copy that outlasted a restart; 0: none did
   std::optional<clusterkit::ViewReader> views_;
   Replication replication_;
   MessageLinks message_links_;
   SlotSender slot_sender_;
+  SlotRun slot_run_;
+  ClusterMode mode_;
+  int64_t next_recovery_ms_ = 0;
+  std::optional<clusterkit::Instant> unsafe_since_;  // See AwaitSafeWrites().
+  clusterkit::Instant lease_due_;                    // See ExpectLease().
   std::optional<uint64_t>
       followed_view_;  // the one that links, shard channels and waiting clients accord with
   std::deque<clusterkit::SlotId> lost_slots_;
   uint64_t write_pause_ = 0;  // Number of the one under way.
   clusterkit::Instant first_lease_due_;  // See AwaitsFirstLease().
-  bool looks_for_lease_ = false;
+  bool looks_again_ = false;
   std::function<void()> left_;
   LoopTimer alive_timer_;
   LoopTimer lost_slots_timer_;

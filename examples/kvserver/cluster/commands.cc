@@ -24,6 +24,7 @@ const NodeStatus* FindStatus(const ClusterReport& report, std::string_view arg) 
 }
 
 void Nodes(CommandContext& context) {
+  ClusterOf(context).slot_run().Hasten();
   ClusterOf(context).AskReport(
       context.client,
       [now = context.keyspace.now_ms()](const ClusterReport& report, ReplyWriter& reply) {

@@ -148,7 +148,20 @@ void SetSlot(CommandContext& context) {
   }
   if (change == SetOwner && IsHint(ClusterOf(context).view(), command) &&
       ClusterOf(context).Tell([command](Node& node) { SetOwner(node, command); })) {
+    ClusterOf(context).slot_run().Promise(context.client.id, *slot, *ParseNodeId(command.peer));
     return context.reply.Ok();
+  }
+  if (const std::optional<NodeId> peer = ParseNodeId(command.peer)) {
+    using clusterkit::SlotMigration;
+    SlotRun& run = ClusterOf(context).slot_run();
+    const auto direction =
+        change == SetMigrating ? SlotMigration::kExporting : SlotMigration::kImporting;
+    if (change != SetOwner) {
+      if (run.Open(context.client, context.reply, *slot, {direction, *peer})) return;
+    } else if ((!command.has_keys || *peer == ClusterOf(context).view().self().id) &&
+               run.Bind(context.client, *slot, *peer)) {
+      return context.reply.Ok();
+    }
   }
   const auto make = [command, change](Node& node) -> Refusal {
     Refusal refusal = change(node, command);

@@ -33,6 +33,14 @@ bool IsShardOfThisCluster(const std::string& shard_id, const clusterkit::Cluster
 absl::Status SettleForeignSnapshot(const std::string& path, const RdbHead& head,
                                    const clusterkit::ClusterView& view, Keyspace& keyspace) {
   const size_t keys = keyspace.size();
+  if (view.self().slot_count > 0 && head.shard_id != view.self().shard.ToHex() &&
+      IsShardOfThisCluster(head.shard_id, view)) {
+    return absl::FailedPreconditionError(absl::StrCat(
+        path,
+        " is of another shard of this cluster, so this primary would serve its slots without "
+        "their keys. Put this shard's snapshot in its place, or move the file away to start "
+        "without data."));
+  }
   if (keys == 0) return absl::OkStatus();
   const bool serves = view.self().slot_count > 0 || view.nodes().size() == 1;
   const bool backup =

@@ -1,5 +1,7 @@
 // ClusterHost as the gate of requests: may they run here, may they be acknowledged?
 
+#include <algorithm>
+#include <chrono>
 #include <optional>
 #include <string>
 #include <string_view>
@@ -15,6 +17,9 @@ namespace {
 using clusterkit::ClusterView;
 using clusterkit::Role;
 using clusterkit::SlotId;
+
+constexpr std::chrono::milliseconds kLookAgain{2};
+constexpr absl::Duration kSafeWritesWait = absl::Seconds(4);
 
 // Which keys of a request are here. None expires for being asked for.
 clusterkit::KeyPresence PresenceOf(const GateQuery& query, Keyspace& keyspace,
@@ -53,14 +58,35 @@ bool ClusterHost::AwaitsFirstLease(const clusterkit::RouteDecision& decision) {
   const auto* down = std::get_if<clusterkit::ClusterDown>(&decision);
   if (down == nullptr || down->why != clusterkit::ClusterDown::Why::kLeaseLapsed) return false;
   // The view of an election can be here before the event.
-  if (!replication_.is_replica() && Now() >= first_lease_due_) return false;
-  if (!std::exchange(looks_for_lease_, true)) {
-    server_.RunAfter(std::chrono::milliseconds(2), [this] {
-      looks_for_lease_ = false;
+  return replication_.is_replica() || Now() < std::max(first_lease_due_, lease_due_);
+}
+
+void ClusterHost::ExpectLease() {
+  lease_due_ = Now() + absl::Milliseconds(server_.config().cluster_node_timeout);
+}
+
+GateVerdict ClusterHost::HoldBriefly() {
+  if (!std::exchange(looks_again_, true)) {
+    server_.RunAfter(kLookAgain, [this] {
+      looks_again_ = false;
       server_.ReleaseHeld();
     });
   }
-  return true;
+  return GateVerdict::kHold;
+}
+
+// A new shard gets safe writes within moments, unless a node lacks the setting.
+GateVerdict ClusterHost::AwaitSafeWrites(const Client& client, std::string* refusal) {
+  const SafeWrites& safe_writes = replication_.safe_writes();
+  // The view can be here before the event.
+  if (safe_writes.AwaitsCluster(client)) replication_.OnCopiesChanged(view());
+  if (!safe_writes.AwaitsCluster(client)) return GateVerdict::kExecute;
+  unsafe_since_ = unsafe_since_.value_or(Now());
+  if (Now() - *unsafe_since_ < kSafeWritesWait) return HoldBriefly();
+  *refusal =
+      "NOREPLICAS Writes cannot be safe, because a voter or a node of this shard has safe-writes "
+      "no. Set on-request at all nodes before you set yes.";
+  return GateVerdict::kRefuse;
 }
 
 GateVerdict ClusterHost::Verdict(clusterkit::RouteDecision decision, std::string* refusal) {
@@ -81,15 +107,19 @@ GateVerdict ClusterHost::Admit(const GateQuery& query, std::string* refusal) {
   clusterkit::RouteQuery route;
   route.slots = absl::MakeConstSpan(slots, query.same_slot ? 1 : 2);
   route.write = (query.flags & kWrite) != 0;
-  route.readonly = query.client.readonly;
+  // This thread knows of its copy a moment before the view does.
+  route.readonly = query.client.readonly && replication_.data().progress.synced;
+  if (route.readonly && view.awaits_copy() && replication_.link_up()) return HoldBriefly();
   if (!view.open_slots().HasNoMarks() && view.open_slots().Find(query.slot) != nullptr) {
     route.asking = query.asking();
     route.migrates = (query.spec.flags & kMigrates) != 0;
-    if (!query.waits) route.keys = PresenceOf(query, server_.keyspace(), slot_sender_);
+    if (!query.waits && !slot_run_.IsAhead(query.slot))
+      route.keys = PresenceOf(query, server_.keyspace(), slot_sender_);
   }
   const clusterkit::RouteDecision decision = clusterkit::Route(view, route, Now());
   if (!std::holds_alternative<clusterkit::Serve>(decision)) {
-    if (LapsedForNow(query, decision) || AwaitsFirstLease(decision)) return GateVerdict::kHold;
+    if (LapsedForNow(query, decision)) return GateVerdict::kHold;
+    if (AwaitsFirstLease(decision) || slot_run_.Awaits(query.slot)) return HoldBriefly();
     // A successor that has not heard that the key left would serve its old value. So first the
     // copies must have heard.
     if (std::holds_alternative<clusterkit::Ask>(decision)) {
@@ -107,6 +137,10 @@ GateVerdict ClusterHost::Admit(const GateQuery& query, std::string* refusal) {
   if (replication_.loading()) {
     *refusal = "LOADING Redis is loading the dataset in memory";
     return GateVerdict::kRefuse;
+  }
+  if (route.write) {
+    const GateVerdict verdict = AwaitSafeWrites(query.client, refusal);
+    if (verdict != GateVerdict::kExecute) return verdict;
   }
   // A read was true at some time between its request and its reply, and needs no lease any more.
   if (route.write && view.self().slot_count > 0) query.client.leased_replies = true;
@@ -127,7 +161,10 @@ Acknowledgement ClusterHost::MayAcknowledge(const Client& client) {
   const bool free = view.self().role == Role::kPrimary && view.self().slot_count == 0;
   if (free && !client.leased_replies) return safe;
   // The clock is read again: this process may have been stopped since the request was admitted.
-  return clusterkit::MayAcknowledge(view, Now()) ? safe : Acknowledgement::kNever;
+  if (clusterkit::MayAcknowledge(view, Now())) return safe;
+  if (safe == Acknowledgement::kNever || Now() >= lease_due_) return Acknowledgement::kNever;
+  server_.RunAfter(kLookAgain, [this, id = client.id] { server_.Send(id, {}); });
+  return Acknowledgement::kLater;
 }
 
 }  // namespace kv

@@ -52,8 +52,12 @@ clusterkit::Options OptionsFor(const Config& config) {
   }
   options.open_bus = !config.cluster_bus_port_protected_mode;
   options.voting = config.cluster_voting;
-  options.safe_writes = config.safe_writes != SafeWritesMode::kNo;
-  options.min_copies = static_cast<int>(config.safe_writes_min_copies);
+  options.safe_writes = config.safe_writes_in_force() != SafeWritesMode::kNo;
+  if (config.safe_writes_min_copies > 0) {
+    options.min_copies = static_cast<int>(config.safe_writes_min_copies);
+  } else if (config.safe_writes == SafeWritesMode::kAuto) {
+    options.min_copies = 1;  // As in Redis, the last copy serves alone.
+  }
   options.allow_record = config.safe_writes_record;
   options.max_voters = static_cast<int>(config.safe_writes_max_voters);
   if (config.safe_writes_copy_timeout > 0) {

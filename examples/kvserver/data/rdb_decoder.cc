@@ -298,6 +298,13 @@ absl::StatusOr<RdbContents> DecodeRdb(std::string_view file, Keyspace& keyspace,
       absl::StrCat("at offset ", decoder.offset(), ": ", left, " bytes behind the end"));
 }
 
+absl::Status WithMappedFile(const std::string& path,
+                            absl::FunctionRef<absl::Status(std::string_view bytes)> read) {
+  MappedFile file;
+  const absl::Status status = file.Open(path);
+  return status.ok() ? read(file.view()) : status;
+}
+
 absl::StatusOr<RdbContents> LoadRdbFile(const std::string& path, Keyspace& keyspace,
                                         absl::FunctionRef<void(size_t read, size_t all)> progress) {
   MappedFile file;

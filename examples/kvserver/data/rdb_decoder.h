@@ -76,7 +76,11 @@ class RdbDecoder {
 absl::StatusOr<RdbContents> DecodeRdb(std::string_view file, Keyspace& keyspace,
                                       absl::FunctionRef<void(size_t)> progress);
 
-// The same for the file of that path; NotFound if there is none.
+// Calls `read` with the contents of a file, and returns its result. NotFound if there is no file.
+absl::Status WithMappedFile(const std::string& path,
+                            absl::FunctionRef<absl::Status(std::string_view bytes)> read);
+
+// DecodeRdb for the file of that path; NotFound if there is none.
 absl::StatusOr<RdbContents> LoadRdbFile(const std::string& path, Keyspace& keyspace,
                                         absl::FunctionRef<void(size_t read, size_t all)> progress);
 

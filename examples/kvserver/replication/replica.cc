@@ -7,6 +7,7 @@
 #include "kvserver/server/connection.h"
 #include "kvserver/server/log.h"
 #include "kvserver/server/loop_handles.h"
+#include "kvserver/server/persistence.h"
 #include "kvserver/server/server.h"
 
 namespace kv {
@@ -296,7 +297,7 @@ void ReplicationReplica::Write(std::string bytes) {
 }
 
 void ReplicationReplica::SendAck() {
-  if (socket_ == nullptr) return;
+  if (socket_ == nullptr || !server_.persistence().log().Flush()) return;
   last_ack_ms_ = NowMs();
   std::string out;
   const std::string offset = absl::StrCat(data_.progress.offset);

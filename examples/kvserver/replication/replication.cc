@@ -8,6 +8,7 @@
 #include "absl/time/time.h"
 #include "kvserver/server/log.h"
 #include "kvserver/server/loop_handles.h"
+#include "kvserver/server/persistence.h"
 #include "kvserver/server/server.h"
 
 namespace kv {
@@ -47,6 +48,7 @@ Replication::Replication(Server& server, Cluster& cluster)
 }
 
 Replication::~Replication() {
+  server_.persistence().log().Start(nullptr);
   server_.executor().set_replication_sink(nullptr);
   server_.executor().set_replication(nullptr);
 }
@@ -56,6 +58,13 @@ Replication::~Replication() {
 void Replication::Adopt(const RdbHead& head) {
   data_.Replace(head.stream_id, head.offset);
   data_.progress.history = Epoch{head.history};
+}
+
+void Replication::StartPersistence(bool adopted) {
+  Persistence& persistence = server_.persistence();
+  persistence.set_source([this] { return Describe(); });
+  if (!adopted) persistence.log().Restart();
+  persistence.log().Start([this] { return data_.copy; });
 }
 
 void Replication::StartAsPrimary(bool has_data) {
@@ -83,7 +92,10 @@ void Replication::Follow(const clusterkit::NodeId& primary, bool other_shard) {
   primary_side_.DropAll();
   waits_.RefuseAll();
   server_.executor().DisconnectBlocked();
-  if (other_shard) data_ = DataState();
+  if (other_shard) {
+    data_ = DataState();
+    server_.persistence().log().Restart();
+  }
   replica_side_.Stop();
   replica_side_.Start();
   Report();
@@ -97,6 +109,7 @@ void Replication::Promote(uint64_t history) {
   replica_side_.Stop();
   SetLogRole(LogRole::kPrimary);
   data_.BeginHistory(Epoch{history});
+  data_.progress.synced = true;  // Whatever is here is the data from now on.
   Report();
   Log(LogLevel::kNotice, absl::StrCat("Setting secondary replication ID to ", data_.second_id,
                                       ", valid up to offset: ", data_.second_offset,
@@ -114,6 +127,7 @@ void Replication::BecomeEmpty() {
   primary_side_.DropAll();
   data_ = DataState();
   data_.progress.synced = true;
+  server_.persistence().log().Restart();
   Report();
 }
 
@@ -159,6 +173,16 @@ std::optional<RdbHead> Replication::Describe() const {
   return head;
 }
 
+std::string_view Replication::ReadRefusal(bool has_keys) const {
+  if (!is_replica() || link_up()) return {};
+  if (!server_.config().replica_serve_stale_data) {
+    return "MASTERDOWN Link with MASTER is down and replica-serve-stale-data is set to 'no'.";
+  }
+  const bool has_nothing = !data_.progress.synced && server_.keyspace().size() == 0;
+  if (!has_keys || !has_nothing) return {};
+  return "MASTERDOWN Link with MASTER is down and this replica has no data yet.";
+}
+
 bool Replication::MustBeSafe(const Client& client, const CommandSpec& spec) const {
   return safe_writes_.Covers(client, BringsKeys(spec));
 }
@@ -166,6 +190,8 @@ bool Replication::MustBeSafe(const Client& client, const CommandSpec& spec) cons
 bool Replication::EnoughGoodReplicas(const Client& client, const CommandSpec& spec) const {
   const Config& config = server_.config();
   if (safe_writes_.Impossible(client, BringsKeys(spec))) return false;
+  // The gate has seen to writes with keys. A node without slots may always flush what it has.
+  if (safe_writes_.AwaitsCluster(client) && cluster_.ServesUnder().has_value()) return false;
   if (config.min_replicas_to_write <= 0 || config.min_replicas_max_lag <= 0) return true;
   return primary_side_.CountGood(NowMs(), config.min_replicas_max_lag * 1000) >=
          config.min_replicas_to_write;
@@ -181,6 +207,7 @@ uint64_t Replication::AskReplicas() {
 // --- Stream ---
 
 void Replication::Propagate(Args args) {
+  server_.persistence().log().Append(args);
   if (!is_replica()) return primary_side_.Append(args);
   // A replica applies its primary's stream; it has none of its own. What else changes is the rest
   // of a transaction that began when this was the primary.
@@ -191,7 +218,7 @@ void Replication::Propagate(Args args) {
 }
 
 std::pair<std::string, std::string> Replication::CopyWords() {
-  if (server_.config().safe_writes == SafeWritesMode::kNo) return {};
+  if (server_.config().safe_writes_in_force() == SafeWritesMode::kNo) return {};
   return {absl::StrCat(cluster_.MyId(), ".", data_.copy),
           absl::StrCat(cluster_.copies_term().value)};
 }
@@ -202,6 +229,7 @@ std::string Replication::PrimaryId() {
 }
 
 void Replication::GiveUpData(uint64_t history) {
+  server_.persistence().log().Restart();
   data_.ForgetStream();
   data_.copy = RandomCopyNumber();  // What was confirmed before is gone.
   data_.progress = {Epoch{history}, 0, false};
@@ -217,6 +245,7 @@ bool Replication::OnLoading(const RdbHead& head) {
 
 void Replication::OnLoaded(const RdbHead& head, std::string_view stream_id, uint64_t offset) {
   if (data_.progress.synced) GiveUpData(head.history);
+  server_.persistence().log().Restart();
   data_.progress.history = Epoch{head.history};
   data_.Replace(stream_id, offset);
   Report();
@@ -249,11 +278,19 @@ void Replication::Report() {
   }
   if (!is_replica()) status.obeys_pause = obeyed_pause_;
   status.copy = data_.copy;  // Also without safe writes: there may have been some.
-  reports_safe_writes_ = server_.config().safe_writes != SafeWritesMode::kNo;
+  reports_safe_writes_ = server_.config().safe_writes_in_force() != SafeWritesMode::kNo;
   if (reports_safe_writes_ && !is_replica()) safe_writes_.Report(status);
   reported_ = status;
   reported_at_ms_ = NowMs();
   cluster_.ReportReplication(status);
+}
+
+bool Replication::HastenSafeWrites() {
+  if (is_replica() || obeyed_pause_ != 0 || !safe_writes_.any_waits()) return false;
+  static constexpr std::string_view kGetAck[] = {"REPLCONF", "GETACK", "*"};
+  primary_side_.Append(kGetAck);
+  FlushStream();
+  return true;
 }
 
 void Replication::ObeyPause(uint64_t number) {
@@ -298,7 +335,7 @@ void Replication::StartCron() {
 void Replication::ReportIfDue() {
   clusterkit::ReplicationStatus safe;
   if (!is_replica() && reports_safe_writes_) safe_writes_.Report(safe);
-  const bool has_safe_writes = server_.config().safe_writes != SafeWritesMode::kNo;
+  const bool has_safe_writes = server_.config().safe_writes_in_force() != SafeWritesMode::kNo;
   const bool changed =
       has_safe_writes != reports_safe_writes_ || !(data_.progress == reported_.progress) ||
       safe.confirmed != reported_.confirmed ||

@@ -51,6 +51,8 @@ class Replication final : public ReplicationSink, private ReplicationReplica::Ow
   // --- Role -----------------------------------------------------------------------------------
   // At start, the data of a snapshot of this shard, and which ones they are.
   void Adopt(const RdbHead& head);
+  // At start, after any Adopt: snapshots and the append-only log describe these data from now on.
+  void StartPersistence(bool adopted);
   // At start, as a primary. `has_data` is false if the data of its slots were lost, or are as old
   // as a snapshot: that is neither to change nor to spread to replicas, until the cluster lets this
   // node serve as it is.
@@ -90,6 +92,7 @@ class Replication final : public ReplicationSink, private ReplicationReplica::Ow
   // For the head of a snapshot; nothing while the data are incomplete.
   std::optional<RdbHead> Describe() const;
   bool EnoughGoodReplicas(const Client& client, const CommandSpec& spec) const override;
+  std::string_view ReadRefusal(bool has_keys) const override;
   bool MustBeSafe(const Client& client, const CommandSpec& spec) const override;
   SafeWrites& safe_writes() { return safe_writes_; }
   const SafeWrites& safe_writes() const { return safe_writes_; }
@@ -102,6 +105,9 @@ class Replication final : public ReplicationSink, private ReplicationReplica::Ow
   bool ReplicasHave(uint64_t offset) const { return primary_side_.AllAcked(offset); }
 
   // --- Handover -------------------------------------------------------------------------------
+  // Asks the replicas to confirm the safe writes that wait, although the stream is paused. Returns
+  // false if none waits.
+  bool HastenSafeWrites();
   // Of a primary: changes have stopped because of this pause, or go on (0).
   void ObeyPause(uint64_t number);
   // The cluster says anew which copies a safe write has to reach.

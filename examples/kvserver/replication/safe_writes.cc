@@ -1,6 +1,5 @@
 #include "kvserver/replication/safe_writes.h"
 
-#include <fcntl.h>
 #include <unistd.h>
 
 #include <fstream>
@@ -11,6 +10,7 @@
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_join.h"
 #include "kvserver/server/log.h"
+#include "kvserver/server/private_files.h"
 #include "kvserver/server/server.h"
 
 namespace kv {
@@ -36,12 +36,16 @@ bool SafeWrites::WantedBy(const Client& client, bool arrives) const {
   if (client.kind != ClientKind::kNormal) return false;
   // Who has asked is refused where they are off: this server may have lost the setting.
   if (client.safe_writes) return true;
-  const SafeWritesMode mode = server_.config().safe_writes;
+  const SafeWritesMode mode = server_.config().safe_writes_in_force();
   return mode == SafeWritesMode::kYes || (arrives && mode == SafeWritesMode::kOnRequest);
 }
 
-// Without a word of the cluster, while safe writes are being switched on, all is as without them;
-// but for a client that asked for them itself.
+bool SafeWrites::AwaitsCluster(const Client& client) const {
+  return copies_.state == State::kOff && client.kind == ClientKind::kNormal &&
+         server_.config().safe_writes_in_force() == SafeWritesMode::kYes;
+}
+
+// With `on-request`, keys that arrive while safe writes are being switched on are taken as before.
 bool SafeWrites::Impossible(const Client& client, bool arrives) const {
   if (!WantedBy(client, arrives)) return false;
   return copies_.state == State::kTooFew || (copies_.state == State::kOff && client.safe_writes);
@@ -134,14 +138,6 @@ std::string_view SafeWrites::StateText() const {
 
 namespace {
 
-bool Sync(const std::string& path) {
-  const int fd = open(path.c_str(), O_RDONLY | O_CLOEXEC);
-  if (fd < 0) return false;
-  const bool synced = fsync(fd) == 0;
-  close(fd);
-  return synced;
-}
-
 // Of the file with the number of a copy. One without the mark has format 1, and the same fields.
 constexpr uint64_t kCopyFileFormat = 2;
 
@@ -157,11 +153,9 @@ std::istringstream ReadCopyFile(const std::string& path) {
 }  // namespace
 
 void KeepCopyNumber(const std::string& path, const DataState& data) {
-  std::ofstream file(path, std::ios::trunc);
-  file << data.copy << ' ' << data.stream_id << ' ' << data.progress.offset << " format "
-       << kCopyFileFormat << '\n';
-  file.close();
-  if (file.good() && Sync(path) && Sync(".")) return;
+  const std::string line = absl::StrCat(data.copy, " ", data.stream_id, " ", data.progress.offset,
+                                        " format ", kCopyFileFormat, "\n");
+  if (WriteDurably(path, line).ok()) return;
   Log(LogLevel::kWarning,
       absl::StrCat("Can't write ", path, ": this copy will count as a new one"));
   unlink(path.c_str());
@@ -185,7 +179,7 @@ uint64_t TakeCopyNumber(const std::string& path, std::string_view stream_id, uin
   std::string kept_stream;
   const bool whole = static_cast<bool>(ReadCopyFile(path) >> number >> kept_stream >> kept_offset);
   // Gone for good before anything is confirmed under this number.
-  const bool taken = unlink(path.c_str()) == 0 && Sync(".");
+  const bool taken = unlink(path.c_str()) == 0 && SyncDirectoryOf(path).ok();
   const bool same = kept_stream == stream_id && kept_offset == offset;
   if (taken && !(whole && same)) {
     Log(LogLevel::kWarning, absl::StrCat(path, whole ? " is of another snapshot" : " is damaged",

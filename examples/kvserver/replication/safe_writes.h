@@ -36,6 +36,8 @@ class SafeWrites {
   // this host goes by it.
   bool Follow(const clusterkit::ClusterView& view);
 
+  // Whether all writes are to be safe, and the cluster has not switched that on for this shard.
+  bool AwaitsCluster(const Client& client) const;
   // Whether a client's writes are to be safe, but cannot be now or soon: too few replicas follow.
   // `arrives`, here and below: the keys come from another node.
   bool Impossible(const Client& client, bool arrives) const;
@@ -51,6 +53,7 @@ class SafeWrites {
     return copies_.state == clusterkit::ShardCopies::State::kBeginning ||
            copies_.state == clusterkit::ShardCopies::State::kTooFew;
   }
+  bool any_waits() const { return !waiting_.empty(); }
   // Nobody waits, and all copies are there.
   bool at_rest() const;
 

@@ -14,8 +14,9 @@ Standalone::Standalone(Server& server) : server_(server), replication_(server, *
   AddReplicationCommands(server.commands());
   AddReplicationInfo(server, replication_);
   const std::optional<RdbHead>& head = server.persistence().loaded();
-  if (head.has_value() && !head->stream_id.empty()) replication_.Adopt(*head);
-  server.persistence().set_source([this] { return replication_.Describe(); });
+  const bool adopted = head.has_value() && !head->stream_id.empty();
+  if (adopted) replication_.Adopt(*head);
+  replication_.StartPersistence(adopted);
   server.OnConfigChange([this](std::string_view directive) {
     if (directive == "replicaof") Obey();
   });
@@ -37,8 +38,6 @@ void Standalone::Obey() {
   } else if (replication_.is_replica()) {
     Log(LogLevel::kNotice, "MASTER MODE enabled");
     replication_.Promote(replication_.data().progress.history.value);
-    // It may never have heard of its primary. What is here is its data from now on.
-    if (!replication_.data().progress.synced) replication_.StartAsPrimary(/*has_data=*/true);
   }
 }
 

@@ -81,6 +81,8 @@ class ReplicationSink {
   virtual void Propagate(Args args) = 0;
   // Bytes of the stream so far.
   virtual uint64_t offset() const = 0;
+  // Why this server, a replica, must not answer from its data now. Empty: it may.
+  virtual std::string_view ReadRefusal(bool /*has_keys*/) const { return {}; }
   // Whether as many replicas follow closely as this command of this client, which writes, needs.
   virtual bool EnoughGoodReplicas(const Client&, const CommandSpec&) const { return true; }
   // Whether the answer to this command, which writes, has to wait until no failover can lose the

@@ -28,13 +28,6 @@ std::string JoinWords(absl::Span<const std::string> words) {
   return joined;
 }
 
-std::string WarningFor(const Config& config, std::string_view name) {
-  if (name == "appendonly" && config.appendonly) {
-    return "appendonly yes: kvserver has no append-only file; snapshots are all that it writes";
-  }
-  return "";
-}
-
 // In alphabetical order. As in Redis, a pattern may match nothing.
 std::vector<std::string> FilesMatching(const std::string& pattern) {
   if (pattern.find_first_of("*?[") == std::string::npos) return {pattern};
@@ -197,11 +190,7 @@ absl::Status ApplyDirective(Config& config, absl::Span<const std::string> words,
     list = *std::move(split);
     values = list;
   }
-  absl::Status status = directive->set(config, values);
-  if (!status.ok()) return status;
-  const std::string about = WarningFor(config, directive->name);
-  if (!about.empty()) *warning = absl::StrCat("WARNING: ", about);
-  return status;
+  return directive->set(config, values);
 }
 
 std::vector<std::pair<std::string, std::string>> MatchDirectives(

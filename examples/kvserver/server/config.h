@@ -41,7 +41,11 @@ enum class SafeWritesMode : uint8_t {
   kNo,
   kOnRequest,  // of clients that ask for it
   kYes,        // of all
+  kAuto,       // of all in a new cluster; an existing cluster keeps its mode
 };
+
+// When the append-only log is forced to the disk.
+enum class AppendFsync : uint8_t { kEverySecond, kAlways, kNo };
 
 // Whether clients at tls-port have to show a certificate.
 enum class TlsClients : uint8_t { kNo, kYes, kOptional };
@@ -82,6 +86,11 @@ struct Config {
   std::string save = "3600 1 300 100 60 10000";  // pairs of seconds and changes
   bool stop_writes_on_bgsave_error = true;
   bool appendonly = false;
+  AppendFsync appendfsync = AppendFsync::kEverySecond;
+  std::string appenddirname = "appendonlydir";
+  std::string appendfilename = "appendonly.aof";
+  int64_t auto_aof_rewrite_percentage = 100;  // 0: never
+  int64_t auto_aof_rewrite_min_size = 64ll << 20;
   int64_t maxmemory = 0;  // bytes; 0: no limit
   std::string requirepass;
 
@@ -137,13 +146,21 @@ struct Config {
   int64_t repl_backlog_size = 1ll << 20;
   int64_t repl_backlog_ttl = 3600;  // seconds that a primary without replicas keeps it, 0: for ever
   int64_t replica_priority = 100;
-  SafeWritesMode safe_writes = SafeWritesMode::kNo;
-  int64_t safe_writes_min_copies = 2;
+  bool replica_serve_stale_data = true;
+  SafeWritesMode safe_writes = SafeWritesMode::kAuto;
+  bool cluster_has_safe_writes = false;  // No directive sets this: see ClusterMode.
+  int64_t safe_writes_min_copies = 0;    // 0: one with kAuto, and otherwise two
   int64_t safe_writes_copy_timeout = 0;  // milliseconds; 0: follows from cluster-node-timeout
   bool safe_writes_record = true;
   int64_t safe_writes_max_voters = 5;
   int64_t min_replicas_to_write = 0;
   int64_t min_replicas_max_lag = 10;  // seconds
+
+  // Never kAuto.
+  SafeWritesMode safe_writes_in_force() const {
+    if (safe_writes != SafeWritesMode::kAuto) return safe_writes;
+    return cluster_has_safe_writes ? SafeWritesMode::kYes : SafeWritesMode::kNo;
+  }
 
   // Servers reach each other's ports for clients by TLS.
   bool tls_between_servers() const {
@@ -191,7 +208,7 @@ absl::Status CheckMayBeIgnored(std::string_view name, absl::Span<const std::stri
 absl::Status CheckNothingIsLeftOpen(const Config& config);
 
 // Sets one directive. InvalidArgument with Redis's text if it is unknown or its arguments are bad;
-// `*warning` is set when the directive has no effect here, or only a part of its effect.
+// `*warning` is set when the directive has no effect here.
 absl::Status ApplyDirective(Config& config, absl::Span<const std::string> words,
                             std::string* warning);
 

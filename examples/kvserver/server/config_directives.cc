@@ -167,7 +167,8 @@ Directive Choice(std::string_view name, Enum Config::*field, const std::string_v
 constexpr std::string_view kEndpointTypes[] = {"ip", "hostname", "unknown-endpoint"};
 constexpr std::string_view kBuses[] = {"clusterkit", "redis"};
 constexpr std::string_view kVotings[] = {"with-slots", "always", "witness"};
-constexpr std::string_view kSafeWrites[] = {"no", "on-request", "yes"};
+constexpr std::string_view kSafeWrites[] = {"no", "on-request", "yes", "auto"};
+constexpr std::string_view kFsyncs[] = {"everysec", "always", "no"};
 constexpr std::string_view kTlsClients[] = {"no", "yes", "optional"};
 constexpr std::string_view kLevels[] = {"debug", "verbose", "notice", "warning", "nothing"};
 
@@ -209,11 +210,12 @@ Directive EnableDebug() {
 }
 
 // What a cluster with redis-servers does not have.
-Directive WithOwnBus(Directive directive) {
-  directive.set = [set = directive.set, usual = directive.get(Config())](Config& config,
-                                                                         Words args) {
-    if (config.cluster_bus == ClusterBus::kRedis && !EqualsIgnoreCase(args[0], usual)) {
-      return Bad(absl::StrCat("must be '", usual, "' with cluster-bus redis"));
+Directive WithOwnBus(Directive directive, const std::string& as_redis) {
+  directive.set = [set = directive.set, usual = directive.get(Config()), as_redis](Config& config,
+                                                                                   Words args) {
+    if (config.cluster_bus == ClusterBus::kRedis && !EqualsIgnoreCase(args[0], usual) &&
+        !EqualsIgnoreCase(args[0], as_redis)) {
+      return Bad(absl::StrCat("must be '", as_redis, "' with cluster-bus redis"));
     }
     return set(config, args);
   };
@@ -249,11 +251,11 @@ Directive Bind() {
   return directive;
 }
 
-Directive DbFilename() {
-  Directive directive = Text("dbfilename", &Config::dbfilename, Change::kProtected);
-  directive.set = [set = directive.set](Config& config, Words args) {
+Directive FileName(std::string_view name, std::string Config::*field, Change change) {
+  Directive directive = Text(name, field, change);
+  directive.set = [set = directive.set, name](Config& config, Words args) {
     if (args[0].find('/') != std::string::npos) {
-      return Bad("dbfilename can't be a path, just a filename");
+      return Bad(absl::StrCat(std::string(name), " can't be a path, just a filename"));
     }
     return set(config, args);
   };
@@ -350,7 +352,12 @@ std::vector<Directive> MakeDirectives() {
   constexpr NumberBounds kFromOne = {1, kMaxInt};
   constexpr NumberBounds kMegabytes = {1 << 20, kMaxLong};
   std::vector<Directive> all = {
+      FileName("appenddirname", &Config::appenddirname, Change::kNever),
+      FileName("appendfilename", &Config::appendfilename, Change::kNever),
+      Choice("appendfsync", &Config::appendfsync, kFsyncs),
       YesNo("appendonly", &Config::appendonly),
+      Memory("auto-aof-rewrite-min-size", &Config::auto_aof_rewrite_min_size, {0, kMaxLong}),
+      Number("auto-aof-rewrite-percentage", &Config::auto_aof_rewrite_percentage, kFromZero),
       Bind(),
       Number("busy-poll-threshold", &Config::busy_poll_threshold, kFromZero),
       OutputLimits(),
@@ -388,9 +395,9 @@ std::vector<Directive> MakeDirectives() {
       Number("cluster-replica-validity-factor", &Config::cluster_replica_validity_factor, kFromZero,
              Change::kAnyTime, "cluster-slave-validity-factor"),
       YesNo("cluster-require-full-coverage", &Config::cluster_require_full_coverage),
-      WithOwnBus(Choice("cluster-voting", &Config::cluster_voting, kVotings)),
+      WithOwnBus(Choice("cluster-voting", &Config::cluster_voting, kVotings), "with-slots"),
       YesNo("daemonize", &Config::daemonize, Change::kNever),
-      DbFilename(),
+      FileName("dbfilename", &Config::dbfilename, Change::kProtected),
       Text("dir", &Config::dir, Change::kProtected),
       EnableDebug(),
       Number("hz", &Config::hz, kFromZero),
@@ -408,11 +415,11 @@ std::vector<Directive> MakeDirectives() {
              "min-slaves-max-lag"),
       Number("min-replicas-to-write", &Config::min_replicas_to_write, kFromZero, Change::kAnyTime,
              "min-slaves-to-write"),
-      WithOwnBus(Choice("safe-writes", &Config::safe_writes, kSafeWrites)),
+      WithOwnBus(Choice("safe-writes", &Config::safe_writes, kSafeWrites), "no"),
       Number("safe-writes-copy-timeout", &Config::safe_writes_copy_timeout, kFromZero),
       Number("safe-writes-max-voters", &Config::safe_writes_max_voters, {1, 15}),
       Number("safe-writes-min-copies", &Config::safe_writes_min_copies,
-             {1, int64_t{clusterkit::kMaxCopies}}),
+             {0, int64_t{clusterkit::kMaxCopies}}),
       YesNo("safe-writes-record", &Config::safe_writes_record, Change::kNever),
       Text("pidfile", &Config::pidfile, Change::kNever),
       Number("port", &Config::port, kPort, Change::kNever),
@@ -428,6 +435,8 @@ std::vector<Directive> MakeDirectives() {
       ReplicaOf(),
       Number("replica-priority", &Config::replica_priority, kFromZero, Change::kAnyTime,
              "slave-priority"),
+      YesNo("replica-serve-stale-data", &Config::replica_serve_stale_data, Change::kAnyTime,
+            "slave-serve-stale-data"),
       Text("requirepass", &Config::requirepass),
       Save(),
       YesNo("stop-writes-on-bgsave-error", &Config::stop_writes_on_bgsave_error),

@@ -54,6 +54,14 @@ bool FitsSubscriber(const Client& client, const CommandSpec& spec, std::string* 
   return false;
 }
 
+bool HasKeys(absl::Span<const Request> requests) {
+  bool found = false;
+  for (const Request& request : requests) {
+    ForEachKey(*request.spec, request.args, [&found](std::string_view) { found = true; });
+  }
+  return found;
+}
+
 // What EXEC answers where another command would answer `refusal`.
 std::string AbortText(std::string_view refusal) {
   constexpr std::string_view kPlain = "ERR ";
@@ -134,11 +142,11 @@ GateVerdict Executor::Judge(Client& client, const Request& request, std::string*
     *refusal = "NOAUTH Authentication required.";
     return GateVerdict::kRefuse;
   }
+  if (client.kind == ClientKind::kPrimary) return GateVerdict::kExecute;
   if (loading_ && (spec.flags & kLoading) == 0) {
     *refusal = kLoadingText;
     return GateVerdict::kRefuse;
   }
-  if (client.kind == ClientKind::kPrimary) return GateVerdict::kExecute;
   absl::Span<const Request> requests = absl::MakeConstSpan(&request, 1);
   uint32_t flags = spec.flags;
   if (client.in_multi()) {
@@ -190,6 +198,10 @@ GateVerdict Executor::JudgeData(Client& client, const CommandSpec& spec,
     const GateVerdict verdict = AskGate(client, spec, requests, flags, refusal);
     if (verdict != GateVerdict::kExecute) return verdict;
   }
+  if (replica_ && sink_ != nullptr && (flags & kDataFlags) != 0 && (flags & kWrite) == 0) {
+    *refusal = std::string(sink_->ReadRefusal(HasKeys(requests)));
+    if (!refusal->empty()) return GateVerdict::kRefuse;
+  }
   if (LacksMemory(client, spec, flags)) {
     *refusal = "OOM command not allowed when used memory > 'maxmemory'.";
     return GateVerdict::kRefuse;
@@ -215,6 +227,9 @@ bool Executor::LacksMemory(const Client& client, const CommandSpec& spec, uint32
 
 std::string_view Executor::WriteRefusal(const Client& client, const CommandSpec& spec) const {
   if (replica_) return "READONLY You can't write against a read only replica.";
+  if (persistence_ != nullptr && !persistence_->log().fault().ok()) {
+    return "MISCONF Errors writing to the AOF file: see the server's log.";
+  }
   if (persistence_ != nullptr && persistence_->refuses_writes()) {
     return "MISCONF Redis is configured to save RDB snapshots, but it's currently unable to "
            "persist to disk. Commands that may modify the data set are disabled, because this "

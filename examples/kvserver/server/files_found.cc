@@ -10,26 +10,16 @@
 #include <vector>
 
 #include "absl/strings/str_cat.h"
-#include "kvserver/data/text.h"
 
 namespace kv {
 namespace {
 
-std::string WordOfDirective(const Config& config, const std::string& name,
-                            const std::string& usual) {
-  const auto given = config.without_effect.find(name);
-  if (given == config.without_effect.end()) return usual;
-  const auto words = SplitWords(given->second);
-  return words.has_value() && !words->empty() ? words->front() : usual;
-}
-
 // The single file of Redis 6, and the parts of later versions without their manifest.
 std::vector<std::string> AppendOnlyFiles(const Config& config) {
-  const std::string name = WordOfDirective(config, "appendfilename", "appendonly.aof");
+  const std::string& name = config.appendfilename;
   std::vector<std::string> paths = {name};
   std::error_code error;
-  std::filesystem::directory_iterator part(
-      WordOfDirective(config, "appenddirname", "appendonlydir"), error);
+  std::filesystem::directory_iterator part(config.appenddirname, error);
   for (; !error && part != std::filesystem::directory_iterator(); part.increment(error)) {
     const std::string file = part->path().filename();
     if (file.starts_with(name) && !file.ends_with(".manifest")) paths.push_back(part->path());
@@ -92,7 +82,7 @@ absl::Status CheckNoAppendOnlyFile(const Config& config, int64_t snapshot_taken_
     if (!log.has_value() || log->size == 0) continue;
     if (snapshot.has_value() && snapshot->changed_ns >= log->changed_ns) continue;
     return absl::FailedPreconditionError(absl::StrCat(
-        "kvserver can't load the append-only file ", path, ", and ", config.dbfilename,
+        "kvserver can't load Redis's append-only file ", path, ", and ", config.dbfilename,
         snapshot.has_value() ? " is older" : " does not exist",
         ". Start redis-server here and end it with SHUTDOWN SAVE; or move the append-only files "
         "away to do without their data."));

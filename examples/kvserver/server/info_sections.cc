@@ -110,9 +110,14 @@ void WritePersistence(Server& server, InfoWriter& info) {
   info.Field("rdb_saves", Signed(persistence.saves()));
   info.Field("rdb_last_load_keys_expired", int64_t{0});
   info.Field("rdb_last_load_keys_loaded", Signed(persistence.keys_loaded()));
-  info.Field("aof_enabled", int64_t{0});
-  info.Field("aof_rewrite_in_progress", int64_t{0});
-  info.Field("aof_last_write_status", "ok");
+  const AppendLog& log = persistence.log();
+  info.Field("aof_enabled", int64_t{server.config().appendonly ? 1 : 0});
+  info.Field("aof_rewrite_in_progress", int64_t{log.rewriting() ? 1 : 0});
+  info.Field("aof_last_write_status", log.fault().ok() ? "ok" : "err");
+  if (!server.config().appendonly) return;
+  info.Field("aof_rewrites", Signed(log.rewrites()));
+  info.Field("aof_current_size", Signed(log.size()));
+  info.Field("aof_base_size", Signed(log.base_size()));
 }
 
 void WriteStats(Server& server, InfoWriter& info) {

@@ -24,7 +24,7 @@ int g_fd = STDOUT_FILENO;  // guarded by g_mutex
 const std::string* g_path = nullptr;
 
 int OpenLog(const std::string& path) {
-  return open(path.c_str(), O_WRONLY | O_APPEND | O_CREAT | O_CLOEXEC, 0644);
+  return open(path.c_str(), O_WRONLY | O_APPEND | O_CREAT | O_CLOEXEC, 0600);
 }
 
 // After logrotate has moved the file away. If no new one can be opened, the old one stays in use.

@@ -15,12 +15,6 @@
 namespace kv {
 namespace {
 
-// As much as the disk gets at a time; encoding pauses while twice as much waits for it.
-constexpr size_t kChunk = 1 << 20;
-constexpr size_t kEntriesPerStep = 64;
-// Of each millisecond at most half, because nobody waits for the end.
-constexpr uint64_t kStepBudgetNs = 500'000;
-constexpr uint64_t kStepIntervalMs = 1;
 constexpr int64_t kRetryAfterFailureS = 5;
 constexpr int64_t kReportIntervalMs = 2000;
 // Bytes. Clients wait the moment that such a file takes, instead of getting an error.
@@ -36,57 +30,48 @@ int64_t UnixSeconds() {
 
 }  // namespace
 
-struct Persistence::Job {
-  explicit Job(std::string path) : file(std::move(path)) {}
-
-  uv_work_t work = {};
-  Persistence* owner = nullptr;  // null: it is gone
-  RdbFile file;
-  std::string bytes;  // that the pool writes
-  bool last = false;
-  bool writing = false;
-  absl::Status status;
-};
-
 Persistence::Persistence(Server& server)
-    : server_(server), timer_(server.loop(), [this] { Advance(); }), last_save_s_(UnixSeconds()) {}
-
-Persistence::~Persistence() { Abandon(); }
-
-void Persistence::Abandon() {
-  Job* job = std::exchange(job_, nullptr);
-  if (job == nullptr) return;
-  job->owner = nullptr;
-  job->file.Cancel();  // It must not replace a later snapshot.
-  if (!job->writing) delete job;
-}
+    : server_(server),
+      writer_(server.loop(), server.keyspace(), [this] { KeepFileOfOthers(); }),
+      log_(server),
+      last_save_s_(UnixSeconds()) {}
 
 std::string Persistence::path() const { return server_.config().dbfilename; }
 
 // --- Loading ---
 
 absl::Status Persistence::Load(absl::FunctionRef<void()> meanwhile) {
+  absl::StatusOr<OpenFile> lock = LockName(path(), "dbfilename");
+  if (!lock.ok()) return lock.status();
+  lock_ = *std::move(lock);
   RemoveAbandonedRdbFiles(path());
   own_file_ = StampOfFile(path());
+  const absl::StatusOr<std::string> base = log_.FindBase();
+  if (!base.ok()) return base.status();
+  loaded_path_ = base->empty() ? path() : *base;
   const int64_t began_ms = NowMs();
   int64_t told_ms = began_ms;
-  absl::StatusOr<RdbContents> contents =
-      LoadRdbFile(path(), server_.keyspace(), [&](size_t read, size_t all) {
-        if (all > kQuickToLoad) meanwhile();
-        if (NowMs() - told_ms < kReportIntervalMs) return;
-        told_ms = NowMs();
-        Log(LogLevel::kNotice, absl::StrCat("Loading ", path(), ": ", read / (all / 100 + 1),
-                                            " %, ", server_.keyspace().size(), " keys"));
-      });
-  if (absl::IsNotFound(contents.status())) return CheckNoAppendOnlyFile(server_.config(), 0);
+  const auto progress = [&](size_t read, size_t all) {
+    if (all > kQuickToLoad) meanwhile();
+    if (NowMs() - told_ms < kReportIntervalMs) return;
+    told_ms = NowMs();
+    Log(LogLevel::kNotice, absl::StrCat("Loading ", loaded_path_, ": ", read / (all / 100 + 1),
+                                        " %, ", server_.keyspace().size(), " keys"));
+  };
+  absl::StatusOr<RdbContents> contents = LoadRdbFile(loaded_path_, server_.keyspace(), progress);
+  if (base->empty() && absl::IsNotFound(contents.status())) {
+    return CheckNoAppendOnlyFile(server_.config(), 0);
+  }
   if (!contents.ok()) {
     return absl::Status(contents.status().code(),
                         absl::StrCat("Fatal error loading the DB, check server logs. Exiting: ",
-                                     path(), " ", contents.status().message()));
+                                     loaded_path_, " ", contents.status().message()));
   }
-  absl::Status current = CheckNoAppendOnlyFile(server_.config(), contents->head.created_s);
+  absl::Status current = base->empty()
+                             ? CheckNoAppendOnlyFile(server_.config(), contents->head.created_s)
+                             : log_.Replay(contents->head, progress);
   if (!current.ok()) return current;
-  keys_loaded_ = contents->keys;
+  keys_loaded_ = server_.keyspace().size();
   loaded_ = std::move(contents->head);
   changes_at_save_ = server_.keyspace().changes();
   Log(LogLevel::kNotice, absl::StrCat("DB loaded from disk: ", keys_loaded_, " keys in ",
@@ -114,28 +99,14 @@ absl::Status Persistence::Save() {
     return absl::FailedPreconditionError("ERR Background save already in progress");
   absl::StatusOr<RdbHead> head = Head();
   if (!head.ok()) return head.status();
-  Keyspace& keyspace = server_.keyspace();
-  RdbFile file(path());
-  std::string bytes;
-  RdbEncoder encoder(&bytes, *head, keyspace.size(), keyspace.expiring_size());
-  absl::Status status;
-  keyspace.ForEachStored([&](const Entry& entry) {
-    encoder.Add(entry, /*whole=*/true);
-    if (bytes.size() < kChunk) return;
-    status.Update(file.Append(bytes));
-    bytes.clear();
-  });
-  encoder.Finish();
-  status.Update(file.Append(bytes));
-  KeepFileOfOthers();
-  status.Update(file.Commit());
+  const absl::Status status = writer_.Write(path(), *head);
   own_file_ = StampOfFile(path());
   last_ok_ = status.ok();
   if (!status.ok()) {
     Log(LogLevel::kWarning, absl::StrCat("Error saving the DB: ", status.message()));
     return absl::UnavailableError("ERR");
   }
-  NoteSaved(keyspace.changes());
+  NoteSaved(server_.keyspace().changes());
   Log(LogLevel::kNotice, "DB saved on disk");
   return absl::OkStatus();
 }
@@ -153,6 +124,7 @@ void Persistence::KeepFileOfOthers() {
 }
 
 void Persistence::SetAside() {
+  log_.Discard();
   const bool disk_was_ok = last_ok_;
   StopBackground();
   last_ok_ = disk_was_ok;
@@ -182,68 +154,14 @@ absl::Status Persistence::StartInBackground(bool* scheduled) {
 }
 
 void Persistence::Begin(const RdbHead& head) {
-  Keyspace& keyspace = server_.keyspace();
   Log(LogLevel::kNotice, "Background saving started");
   began_s_ = last_try_s_ = UnixSeconds();
-  changes_at_begin_ = keyspace.changes();
-  job_ = new Job(path());
-  job_->owner = this;
-  job_->work.data = job_;
-  encoder_.emplace(&chunk_, head, keyspace.size(), keyspace.expiring_size());
-  keyspace.StartSnapshot(
-      [this](const Entry& entry, bool whole) { return encoder_->Add(entry, whole); });
-  timer_.Start(kStepIntervalMs, kStepIntervalMs);
-}
-
-void Persistence::Advance() {
-  const uint64_t deadline = uv_hrtime() + kStepBudgetNs;
-  bool more = encoder_.has_value();
-  while (more && chunk_.size() < 2 * kChunk && uv_hrtime() < deadline) {
-    more = server_.keyspace().AdvanceSnapshot(kEntriesPerStep);
-  }
-  if (!more && encoder_.has_value()) {
-    encoder_->Finish();
-    encoder_.reset();
-    timer_.Stop();
-  }
-  HandToDisk();
-}
-
-void Persistence::HandToDisk() {
-  if (job_->writing || (encoder_.has_value() && chunk_.size() < kChunk)) return;
-  job_->bytes.clear();
-  job_->bytes.swap(chunk_);
-  job_->last = !encoder_.has_value();
-  if (job_->last) KeepFileOfOthers();
-  job_->writing = true;
-  uv_queue_work(
-      server_.loop(), &job_->work,
-      [](uv_work_t* work) {
-        Job& job = *static_cast<Job*>(work->data);
-        job.status = job.file.Append(job.bytes);
-        if (job.last && job.status.ok()) job.status = job.file.Commit();
-      },
-      [](uv_work_t* work, int) {
-        auto* job = static_cast<Job*>(work->data);
-        job->writing = false;
-        if (job->owner == nullptr) {
-          delete job;
-        } else {
-          job->owner->OnWritten();
-        }
-      });
-}
-
-void Persistence::OnWritten() {
-  if (!job_->status.ok() || job_->last) return End(job_->status);
-  HandToDisk();
+  changes_at_begin_ = server_.keyspace().changes();
+  writer_.Begin(path(), head, [this](const absl::Status& status) { End(status); });
 }
 
 void Persistence::End(const absl::Status& status) {
-  timer_.Stop();
-  if (encoder_.has_value()) server_.keyspace().CancelSnapshot();
-  encoder_.reset();
-  std::string().swap(chunk_);
+  writer_.Cancel();
   last_ok_ = status.ok();
   last_took_s_ = UnixSeconds() - began_s_;
   if (status.ok()) {
@@ -252,9 +170,7 @@ void Persistence::End(const absl::Status& status) {
   } else {
     Log(LogLevel::kWarning, absl::StrCat("Background saving error: ", status.message()));
   }
-  const bool may_be_in_place = job_->last;
-  Abandon();
-  if (may_be_in_place) own_file_ = StampOfFile(path());
+  if (writer_.committed()) own_file_ = StampOfFile(path());
 }
 
 void Persistence::StopBackground() {
@@ -296,6 +212,7 @@ bool Persistence::Due() const {
 }
 
 void Persistence::Cron() {
+  log_.Cron();
   if (in_progress() || server_.keyspace().snapshot_active() || server_.executor().exclusive()) {
     return;
   }

@@ -1,8 +1,6 @@
 #ifndef KVSERVER_SERVER_PERSISTENCE_H_
 #define KVSERVER_SERVER_PERSISTENCE_H_
 
-#include <uv.h>
-
 #include <cstdint>
 #include <functional>
 #include <memory>
@@ -13,22 +11,20 @@
 #include "absl/status/status.h"
 #include "absl/status/statusor.h"
 #include "kvserver/data/rdb_encoder.h"
+#include "kvserver/server/append_log.h"
 #include "kvserver/server/files_found.h"
-#include "kvserver/server/loop_handles.h"
+#include "kvserver/server/private_files.h"
+#include "kvserver/server/snapshot_writer.h"
 
 namespace kv {
 
 class Server;
 
-// Snapshots of the data set on disk: loaded at start, saved on request and as `save` says.
-//
-// In the background a snapshot is taken in steps while requests go on, as for a replica, and
-// written by a thread of libuv's pool. Memory beyond the data: what the disk has not taken yet,
-// and old versions of keys that change meanwhile. Data thread only.
+// The data set on disk. Snapshots are saved on request and as `save` says. At the start the
+// append-only log is loaded if there is one, and otherwise the snapshot. Data thread only.
 class Persistence {
  public:
   explicit Persistence(Server& server);
-  ~Persistence();
 
   // Tells what the data are, for the head of the file; nothing if they are incomplete, and so not
   // worth a file. Without it: just data.
@@ -43,6 +39,10 @@ class Persistence {
   absl::Status Load(absl::FunctionRef<void()> meanwhile);
   // The head of the file that was loaded.
   const std::optional<RdbHead>& loaded() const { return loaded_; }
+  const std::string& loaded_path() const { return loaded_path_; }
+
+  AppendLog& log() { return log_; }
+  const AppendLog& log() const { return log_; }
 
   // Errors are those that the commands answer. Save returns when the file is on disk.
   absl::Status Save();
@@ -60,7 +60,7 @@ class Persistence {
   bool refuses_writes() const;
 
   // --- For INFO and LASTSAVE -----------------------------------------------------------------
-  bool in_progress() const { return job_ != nullptr; }
+  bool in_progress() const { return writer_.in_progress(); }
   bool busy() const { return in_progress() || scheduled_; }
   uint64_t changes_since_save() const;
   int64_t last_save_s() const { return last_save_s_; }  // unix time
@@ -71,31 +71,25 @@ class Persistence {
   uint64_t keys_loaded() const { return keys_loaded_; }
 
  private:
-  struct Job;  // A file that is being written; outlives this while the pool is at work on it.
-
   std::string path() const;
   void Begin(const RdbHead& head);
-  void Advance();
-  void HandToDisk();
-  void OnWritten();
   void End(const absl::Status& status);
-  void Abandon();
   void NoteSaved(uint64_t changes);
   void KeepFileOfOthers();
   bool Due() const;
 
   Server& server_;
+  OpenFile lock_;
   Source source_;
+  std::string loaded_path_;
   std::optional<RdbHead> loaded_;
   uint64_t keys_loaded_ = 0;
   std::optional<FileStamp> own_file_;  // as it was loaded, or last saved
   int files_kept_ = 0;
 
-  Job* job_ = nullptr;
-  std::optional<RdbEncoder> encoder_;  // while there is more to encode
-  std::string chunk_;                  // encoded, not given to the disk yet
+  SnapshotWriter writer_;
   bool scheduled_ = false;
-  LoopTimer timer_;
+  AppendLog log_;
 
   uint64_t changes_at_save_ = 0;
   uint64_t changes_at_begin_ = 0;

@@ -16,6 +16,7 @@
 #include "kvserver/data/little_endian.h"
 #include "kvserver/data/text.h"
 #include "kvserver/server/log.h"
+#include "kvserver/server/private_files.h"
 
 namespace kv {
 namespace {
@@ -83,7 +84,7 @@ absl::Status RdbFile::Append(std::string_view bytes) {
 
 absl::Status RdbFile::Write(std::string_view bytes) {
   if (fd_ < 0) {
-    fd_ = open(temporary_.c_str(), O_WRONLY | O_CREAT | O_TRUNC | O_CLOEXEC, 0644);
+    fd_ = open(temporary_.c_str(), O_WRONLY | O_CREAT | O_TRUNC | O_CLOEXEC, 0600);
     if (fd_ < 0) return Fault("can't open the temporary file");
   }
   while (!bytes.empty()) {
@@ -107,7 +108,8 @@ absl::Status RdbFile::Commit() {
   if (fsync(fd_) != 0) return Fault("can't sync");
   if (absl::Status status = Rename(); !status.ok()) return status;
   close(std::exchange(fd_, -1));
-  return SyncDirectory();
+  const absl::Status synced = SyncDirectoryOf(path_);
+  return synced.ok() ? synced : status_ = absl::UnavailableError(synced.message());
 }
 
 absl::Status RdbFile::Rename() {
@@ -120,14 +122,6 @@ absl::Status RdbFile::Rename() {
 void RdbFile::Cancel() {
   const std::lock_guard<std::mutex> lock(renaming_);
   cancelled_ = true;
-}
-
-absl::Status RdbFile::SyncDirectory() {
-  const int fd = open(DirectoryOf(path_).c_str(), O_RDONLY | O_DIRECTORY | O_CLOEXEC);
-  if (fd < 0) return Fault("can't open the directory");
-  const bool synced = fsync(fd) == 0;
-  close(fd);
-  return synced ? absl::OkStatus() : Fault("can't sync the directory");
 }
 
 void RemoveAbandonedRdbFiles(const std::string& path) {

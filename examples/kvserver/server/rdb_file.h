@@ -31,7 +31,6 @@ class RdbFile {
   absl::Status Fault(std::string_view what);
   absl::Status Write(std::string_view bytes);
   absl::Status Rename();
-  absl::Status SyncDirectory();
 
   const std::string path_;
   const std::string temporary_;

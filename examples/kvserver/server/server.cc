@@ -207,6 +207,11 @@ void Server::FlushOne(Connection* connection) {
   if (executor_.gate() != nullptr && !client.reply.empty()) {
     answer = executor_.gate()->MayAcknowledge(client);
   }
+  // A replica's stream can leave in the middle of a command.
+  if (client.kind != ClientKind::kReplica && client.unacknowledged_writes &&
+      !persistence_->log().Flush()) {
+    answer = Acknowledgement::kNever;
+  }
   if (answer == Acknowledgement::kNever) {
     connection->Close();
   } else if (!connection->CloseIfOutputTooLarge() && answer == Acknowledgement::kNow) {
@@ -215,6 +220,7 @@ void Server::FlushOne(Connection* connection) {
 }
 
 void Server::BeforePoll() {
+  if (persistence_->log().has_news()) persistence_->log().Flush();
   FlushAll();
   AwaitBlocked();
   if (at_rest_ && !AtRest() && !stopped_) {
@@ -319,6 +325,7 @@ void Server::RunDelayed() {
 
 void Server::OnConfigChanged(std::string_view directive) {
   if (directive == "loglevel") SetLogLevel(config_.loglevel);
+  if (directive == "appendonly") persistence_->log().OnConfigChanged();
   for (const auto& listener : config_listeners_) listener(directive);
 }
 
@@ -373,6 +380,7 @@ void Server::SaveAndStop(const ShutdownRequest& request) {
 void Server::Stop() {
   if (std::exchange(stopped_, true)) return;
   FlushAll();
+  persistence_->log().Close();
   std::vector<Connection*> all;
   for (auto& [id, connection] : connections_) all.push_back(connection);
   for (Connection* connection : all) connection->Close();

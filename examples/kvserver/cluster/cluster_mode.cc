@@ -1,0 +1,95 @@
+#include "kvserver/cluster/cluster_mode.h"
+
+#include <unistd.h>
+
+#include <algorithm>
+#include <cstdint>
+#include <string>
+
+#include "kvserver/server/files_found.h"
+#include "kvserver/server/log.h"
+#include "kvserver/server/private_files.h"
+
+namespace kv {
+namespace {
+
+// A peer tells its mode one round trip after the link to it is up.
+constexpr int64_t kModeHeardMs = 1000;
+
+std::string ModeFile(const Config& config) { return config.cluster_config_file + ".safe-writes"; }
+
+bool IsInTouch(const clusterkit::NodeView& node) {
+  return node.linked && node.health == clusterkit::Health::kOnline;
+}
+
+}  // namespace
+
+absl::Status ClusterMode::Load() {
+  const bool is_new = StampOfFile(config_.cluster_config_file).value_or(FileStamp()).size == 0;
+  config_.cluster_has_safe_writes = config_.cluster_bus == ClusterBus::kClusterkit &&
+                                    (is_new || StampOfFile(ModeFile(config_)).has_value());
+  return Store();
+}
+
+absl::Status ClusterMode::Store() {
+  const bool safe = config_.safe_writes_in_force() != SafeWritesMode::kNo;
+  config_.cluster_has_safe_writes = safe;
+  const std::string path = ModeFile(config_);
+  if (StampOfFile(path).has_value() == safe) return absl::OkStatus();
+  if (safe) return WriteDurably(path, "");
+  unlink(path.c_str());
+  return SyncDirectoryOf(path);
+}
+
+bool ClusterMode::Follow(const clusterkit::ClusterView& view, int64_t now_ms) {
+  if (config_.safe_writes != SafeWritesMode::kAuto || config_.cluster_bus == ClusterBus::kRedis)
+    return false;
+  bool some_with = false;
+  bool some_without = false;
+  for (const clusterkit::NodeView* owner : view.slot_owners()) {
+    if (owner == &view.self() || !IsInTouch(*owner)) continue;
+    (owner->safe_writes ? some_with : some_without) = true;
+  }
+  bool safe = config_.cluster_has_safe_writes;
+  // A cluster that has begun with safe writes has metadata. There only an operator ends them for
+  // a primary.
+  const bool has_metadata = view.record() != nullptr;
+  if (!safe) {
+    safe = has_metadata ? some_with : view.node_count() == 1 && view.self().slot_count == 0;
+  } else if (some_without && (!has_metadata || (!some_with && view.self().slot_count == 0))) {
+    outvoted_since_ms_ = outvoted_since_ms_.value_or(now_ms);
+    if (now_ms - *outvoted_since_ms_ < kModeHeardMs) return false;
+    safe = false;
+  }
+  outvoted_since_ms_.reset();
+  if (safe == config_.cluster_has_safe_writes) return false;
+  config_.cluster_has_safe_writes = safe;
+  Log(LogLevel::kWarning, safe ? "This node has safe writes from now on."
+                               : "This cluster runs without safe writes, so this node does too. "
+                                 "A failover can lose acknowledged writes.");
+  return true;
+}
+
+void GoOnIfAllCopiesAreLost(clusterkit::Node& node) {
+  using Shard = clusterkit::RecoveryPlan::Shard;
+  const auto view = node.view();
+  const absl::StatusOr<clusterkit::RecoveryPlan> plan = node.PlanRecovery();
+  if (!plan.ok() || !plan->lost_voters.empty()) return;
+  const auto is_back = [&](const Shard& shard) {
+    return view->PrimaryOf(shard.id) != nullptr &&
+           std::ranges::all_of(view->nodes(), [&](const auto& member) {
+             return member->shard != shard.id || IsInTouch(*member);
+           });
+  };
+  const auto own = std::ranges::find(plan->shards, view->self().shard, &Shard::id);
+  if (own == plan->shards.end() || !is_back(*own)) return;
+  const auto has_old_copy = [&](const Shard& shard) { return is_back(shard) && !shard.all_data; };
+  // Where no node has even an old copy, the primary goes on, because it may have loaded a backup.
+  if (!own->all_data && !std::ranges::all_of(plan->shards, has_old_copy)) return;
+  if (!(own->all_data ? node.OverruleDataGuard() : node.Recover(*plan)).ok()) return;
+  Log(LogLevel::kWarning,
+      "All nodes of this shard have restarted without their latest writes, so the shard goes on "
+      "with the newest data that is left. With appendonly yes, a crash loses nothing.");
+}
+
+}  // namespace kv

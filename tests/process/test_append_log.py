@@ -1,0 +1,144 @@
+"""appendonly yes: a crash loses no acknowledged write."""
+
+import pathlib
+import resource
+import shutil
+import signal
+
+import harness
+import kvtools
+from harness import RespError, Server, wait_until
+
+
+class AppendLog(harness.ProcessTest):
+    def started(self, *arguments: str) -> Server:
+        server = self.server("--appendonly", "yes", *harness.DEBUG, *arguments)
+        server.start()
+        return server
+
+    def records(self, server: Server) -> pathlib.Path:
+        (path,) = server.directory.glob("appendonlydir/*.log")
+        return path
+
+    def assert_survives_a_crash(self, server: Server) -> None:
+        before = server.call("DEBUG", "DIGEST"), server.call("DBSIZE")
+        self.assertGreater(before[1], 0)
+        server.kill()
+        server.start()
+        self.assertEqual((server.call("DEBUG", "DIGEST"), server.call("DBSIZE")), before)
+
+    def test_each_policy_keeps_all_kinds_of_writes_through_crashes(self):
+        for policy in ("always", "everysec", "no"):
+            server = self.started("--appendfsync", policy)
+            for _ in range(2):
+                for line in ("INCR n", "SET t v EX 1000", "RPUSH l a b", "BLPOP l 1", "MULTI",
+                             "SADD s 1 2 3", "HINCRBYFLOAT h f 0.1", "EXEC", "SPOP s", "DEL t"):
+                    server.call(*line.split())
+                self.assert_survives_a_crash(server)
+
+    def test_the_log_is_rewritten_while_writes_go_on(self):
+        server = self.started("--auto-aof-rewrite-min-size", "20kb")
+
+        def rewritten() -> bool:
+            with server.connect(30) as connection:
+                connection.pipeline([("INCR", f"n{number}") for number in range(100)])
+            return int(server.info("persistence")["aof_rewrites"]) >= 4
+        wait_until(rewritten, 60, "it is rewritten three times")
+        self.assertLessEqual(len([*server.directory.glob("appendonlydir/*.log")]), 2)
+        self.assert_survives_a_crash(server)
+
+    def test_a_torn_last_record_is_cut_off_whole(self):
+        server = self.started()
+        server.call("SET", "kept", 1)
+        sound = self.records(server).stat().st_size
+        for line in ("MULTI", "SET a 1", "SET b 1", "EXEC"):
+            server.call(*line.split())
+        server.kill()
+        whole = self.records(server).read_bytes()
+        for torn in (whole[:-1], whole[:sound + 5], whole[:-9] + bytes(99),
+                     whole[:sound] + bytes(99)):
+            self.records(server).write_bytes(torn)
+            server.start()
+            self.assertEqual(server.call("KEYS", "*"), [b"kept"])
+            server.call("SET", "later", 1)
+            self.assert_survives_a_crash(server)
+            server.kill()
+
+    def test_damage_a_newer_format_and_a_missing_base_are_refused(self):
+        server = self.started()
+        for key in ("first", "second"):
+            server.call("SET", key, 1)
+        server.kill()
+        whole = self.records(server).read_bytes()
+        for old, new, words in ((b"first", b"worst", "is damaged at offset"),
+                                (b"format 1", b"format 2", "of a newer release")):
+            self.records(server).write_bytes(whole.replace(old, new))
+            self.assert_refused(self.run_to_end(*server.arguments), words)
+            self.assertEqual(self.records(server).read_bytes(), whole.replace(old, new))
+        self.records(server).with_suffix(".rdb").unlink()
+        self.assert_refused(self.run_to_end(*server.arguments), "lacks its .rdb file")
+
+    def test_the_log_is_switched_on_and_off_while_the_server_runs(self):
+        server = self.started("--appendonly", "no")
+        server.call("SET", "before", 1)
+        server.call("CONFIG", "SET", "appendonly", "yes")
+        server.call("SET", "after", 1)
+        server.kill()
+        self.assert_refused(self.run_to_end(*server.arguments), "Start with appendonly yes")
+        server.arguments += ["--appendonly", "yes"]
+        server.start()
+        server.call("SAVE")
+        server.call("CONFIG", "SET", "appendonly", "no")
+        server.arguments += ["--appendonly", "no"]
+        self.assert_survives_a_crash(server)
+        self.assertEqual(server.call("DBSIZE"), 2)
+
+    def test_two_servers_may_not_share_a_log(self):
+        second = self.server("--appendonly", "yes", "--dbfilename", "second.rdb",
+                             name=self.started().directory.name)
+        self.assert_refused(self.run_to_end(*second.arguments), "its own dir or appendfilename")
+
+    def test_a_write_that_the_disk_refuses_is_not_acknowledged(self):
+        def prepare() -> None:
+            kvtools.die_with_parent()
+            signal.signal(signal.SIGXFSZ, signal.SIG_IGN)
+            resource.setrlimit(resource.RLIMIT_FSIZE, (50_000, resource.RLIM_INFINITY))
+        server = self.server("--appendonly", "yes", *harness.DEBUG)
+        server.prepare = prepare
+        server.start()
+        with self.assertRaises((EOFError, OSError)):
+            server.call("SET", "large", "x" * 60_000)
+        with self.assertRaisesRegex(RespError, "MISCONF"):
+            server.call("SET", "small", 1)
+        resource.prlimit(server.pid, resource.RLIMIT_FSIZE, (resource.RLIM_INFINITY,) * 2)
+        wait_until(lambda: server.call("SET", "small", 1) == "OK", 30, "it takes writes again")
+        self.assert_survives_a_crash(server)
+
+    def test_a_replica_logs_its_copy_and_goes_on_from_there(self):
+        primary = self.started("--repl-diskless-sync-delay", "0")
+        primary.call("SET", "copied", 1)
+        replica = self.started("--replicaof", f"{kvtools.HOST} {primary.port}")
+        wait_until(lambda: replica.call("DBSIZE") == 1, 30, "it has a copy")
+        primary.call("SET", "streamed", 1)
+        wait_until(lambda: primary.call("WAIT", 1, 100) == 1, 30, "it has confirmed")
+        self.assert_survives_a_crash(replica)
+        wait_until(lambda: primary.info("stats")["sync_partial_ok"] == "1", 30, "it goes on")
+
+    def test_a_log_keeps_its_copy_in_sync_unless_it_was_restored(self):
+        server = self.started("--cluster-enabled", "yes", "--cluster-node-timeout", "1000",
+                              "--safe-writes", "yes", "--safe-writes-min-copies", "1")
+        server.call("CLUSTER", "ADDSLOTSRANGE", 0, 16383)
+        wait_until(lambda: server.call("SET", "key", 1) == "OK", 30, "it takes writes")
+        server.kill()
+        server.start()
+        wait_until(lambda: server.call("GET", "key") == b"1", 30, "it serves")
+        server.kill()
+        log = server.directory / "appendonlydir"
+        shutil.copytree(log.rename(server.directory / "original"), log)
+        server.start()
+        wait_until(lambda: "data missing" in server.log().rpartition("is starting")[2], 30,
+                   "it distrusts the copy")
+
+
+if __name__ == "__main__":
+    harness.main()

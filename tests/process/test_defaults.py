@@ -1,0 +1,237 @@
+"""What a cluster does when nobody has chosen a mode of writes."""
+
+import concurrent.futures
+import signal
+import socket
+from typing import List
+
+import harness
+from cluster_client import Load, missing_keys
+from harness import Cluster, RespError, Server, wait_until
+from kvtools import HOST, redis_cli, tag_in
+
+NODE = ("--cluster-enabled", "yes", "--cluster-node-timeout", "2000")
+LOW = tag_in([0])
+
+
+def mode(server: Server) -> str:
+    return server.info("replication")["safe_writes"]
+
+
+def wait_write(server: Server, key: str, value: str) -> None:
+    wait_until(lambda: server.call("SET", key, value) == "OK", 40, "it takes writes")
+
+
+class Case(harness.ProcessTest):
+    def node(self, *arguments: str) -> Server:
+        server = self.server(*NODE, *arguments)
+        server.as_redis = False
+        server.start()
+        return server
+
+    def owner_of_all(self, *arguments: str) -> Server:
+        server = self.node(*arguments)
+        server.call("CLUSTER", "ADDSLOTSRANGE", 0, 16383)
+        wait_write(server, LOW, str(server.port))
+        return server
+
+    def follow(self, replica: Server, primary: Server) -> None:
+        replica.call("CLUSTER", "MEET", HOST, primary.port)
+        name = primary.text("CLUSTER", "MYID")
+        wait_until(lambda: replica.call("CLUSTER", "REPLICATE", name) == "OK", 30, "it follows")
+
+    def default_cluster(self, size: int, replicas: int, *arguments: str) -> Cluster:
+        nodes = Cluster(harness.KVSERVER, self.directory, size, 3000, arguments)
+        self.servers += nodes.servers
+        for server in nodes.servers:
+            server.as_redis = False
+        nodes.start()
+        nodes.form(replicas)
+        wait_until(lambda: all("cluster_failures_survived" in server.cluster_info()
+                               for server in nodes.servers), 40, "the cluster has metadata")
+        for primary in nodes.primaries():
+            wait_until(lambda: primary.info("replication")["safe_writes_in_sync"].count(",")
+                       == replicas and mode(primary) == "ready", 40, "all copies are in sync")
+        return nodes
+
+    def crash_all(self, nodes: Cluster) -> None:
+        for server in nodes.servers:
+            server.signal(signal.SIGSTOP)
+        nodes.stop()
+        nodes.start()
+
+
+class Mode(Case):
+    def test_a_failover_loses_nothing_and_the_last_copy_serves_alone(self):
+        nodes = self.default_cluster(6, 1)
+        primary = nodes.primaries()[0]
+        (replica,) = nodes.replicas_of(primary)
+        key = tag_in(primary.myself().slots)
+        wait_write(primary, key, "1")
+        replica.signal(signal.SIGSTOP)
+        with primary.connect(timeout=0.2) as connection, self.assertRaises(socket.timeout):
+            connection.call("SET", "{" + key + "}unconfirmed", 1)
+        primary.kill()
+        replica.signal(signal.SIGCONT)
+        wait_until(lambda: replica.call("GET", key) == b"1", 40, "the replica serves")
+        wait_write(replica, key, "2")
+
+    def test_a_cluster_goes_on_after_all_its_nodes_have_lost_their_memory(self):
+        nodes = self.default_cluster(6, 1)
+        saved, empty, _ = nodes.primaries()
+        key, other = tag_in(saved.myself().slots), tag_in(empty.myself().slots)
+        wait_write(saved, key, "saved")
+        saved.call("SAVE")
+        self.crash_all(nodes)
+        wait_until(lambda: saved.call("GET", key) == b"saved", 60, "the snapshot is served")
+        wait_write(empty, other, "new")
+        self.assertEqual(saved.info("replication")["safe_writes_tainted"], "1")
+
+    def test_with_the_log_a_crash_of_all_nodes_loses_nothing(self):
+        nodes = self.default_cluster(6, 1, "--appendonly", "yes")
+        with Load(nodes.servers) as load:
+            wait_until(lambda: load.acknowledged > 300, 60, "writes are answered")
+        self.crash_all(nodes)
+        nodes.wait_healthy(60)
+        self.assertEqual(missing_keys(nodes.servers, load.keys()), [])
+        for primary in nodes.primaries():
+            wait_until(lambda: mode(primary) == "ready", 40, "writes are safe")
+            self.assertEqual(primary.info("replication")["safe_writes_tainted"], "0")
+
+    def test_a_cluster_without_safe_writes_stays_so_and_new_nodes_follow_it(self):
+        primary = self.owner_of_all("--safe-writes", "no")
+        primary.kill()
+        del primary.arguments[-2:]  # Its files are now those of release 0.4.0.
+        primary.start()
+        wait_write(primary, LOW, "1")
+        replica = self.node()
+        self.follow(replica, primary)
+        wait_until(lambda: "runs without safe writes" in replica.log(), 30, "it follows the mode")
+        wait_until(lambda: replica.call("DBSIZE") == 1, 30, "it has a copy")
+        replica.call("CLUSTER", "FAILOVER")
+        wait_write(replica, LOW, "2")
+        self.assertEqual(mode(replica), "off")
+        self.assertNotIn("cluster_failures_survived", replica.cluster_info())
+
+    def test_a_new_node_keeps_safe_writes_over_a_restart(self):
+        server = self.node()
+        server.call("CLUSTER", "ADDSLOTSRANGE", 0, 100)
+        server.kill()
+        server.start()
+        server.call("CLUSTER", "ADDSLOTSRANGE", 101, 16383)
+        wait_write(server, LOW, "1")
+        self.assertEqual(mode(server), "ready")
+
+    def test_the_bus_of_redis_implies_its_mode(self):
+        self.assertEqual(mode(self.owner_of_all("--cluster-bus", "redis")), "off")
+
+    def test_a_write_is_refused_while_a_node_keeps_it_from_being_safe(self):
+        primary = self.owner_of_all("--safe-writes", "no")
+        replica = self.node("--safe-writes", "no")
+        self.follow(replica, primary)
+        wait_until(lambda: replica.call("DBSIZE") == 1, 30, "it has a copy")
+        primary.call("CONFIG", "SET", "safe-writes", "yes")
+        with primary.connect(timeout=30) as connection:
+            for words in (("SET", LOW, "unsafe"), ("FLUSHALL",)):
+                with self.assertRaisesRegex(RespError, "NOREPLICAS"):
+                    connection.call(*words)
+        replica.call("CONFIG", "SET", "safe-writes", "yes")
+        wait_write(primary, LOW, "safe")
+
+
+class Reshard(Case):
+    def reshard(self, source: Server, target: Server, slots: int) -> str:
+        return redis_cli("--cluster", "reshard", f"{HOST}:{source.port}", "--cluster-yes",
+                         "--cluster-from", source.myself().id, "--cluster-to", target.myself().id,
+                         "--cluster-slots", str(slots), timeout=200, check=False)
+
+    def marks(self, servers: List[Server]) -> int:
+        return sum(server.text("CLUSTER", "NODES").count("[") for server in servers)
+
+    def test_many_slots_share_a_commit_and_no_request_fails(self):
+        nodes = self.default_cluster(6, 1)
+        source, target, _ = nodes.primaries()
+        slots = source.myself().slots
+        with Load(nodes.servers) as load:
+            wait_until(lambda: load.acknowledged > 1000, 60, "there are keys")
+            epoch = target.myself().config_epoch
+            self.reshard(source, target, 500)
+            self.assertEqual(source.myself().slots, slots[500:])
+            self.assertEqual(self.marks([source, target]), 0)
+        self.assertEqual(load.failures, [])
+        self.assertLess(target.myself().config_epoch - epoch, 250)
+        self.assertEqual(missing_keys(nodes.servers, load.keys()), [])
+        self.assertEqual(target.info("replication")["safe_writes_tainted"], "0")
+
+    def test_no_key_is_lost_when_the_source_dies_meanwhile(self):
+        nodes = self.default_cluster(6, 1)
+        source, target, third = nodes.primaries()
+        before = len(target.myself().slots)
+        with Load(nodes.servers) as load:
+            wait_until(lambda: load.acknowledged > 2000, 90, "there are keys")
+        with concurrent.futures.ThreadPoolExecutor(1) as pool:
+            pool.submit(self.reshard, source, target, 5000)
+            wait_until(lambda: len(target.myself().slots) > before + 100, 60, "slots have moved")
+            source.kill()
+        nodes.wait_healthy(60)
+        self.assertEqual(missing_keys(nodes.running(), load.keys()), [])
+
+        def fixed() -> bool:
+            redis_cli("--cluster", "fix", f"{HOST}:{third.port}", "--cluster-yes",
+                      "--cluster-fix-with-unreachable-masters", timeout=200, check=False)
+            return self.marks(nodes.running()) == 0
+        wait_until(fixed, 200, "no slot is open")
+        self.assertEqual(missing_keys(nodes.running(), load.keys()), [])
+
+
+class Strangers(Case):
+    def test_a_meet_does_not_merge_two_clusters(self):
+        for modes in (("auto", "auto"), ("no", "no"), ("auto", "no")):
+            one, other = (self.owner_of_all("--safe-writes", word) for word in modes)
+            replica = self.node("--safe-writes", modes[0])
+            self.follow(replica, one)
+            wait_until(lambda: replica.call("DBSIZE") == 1, 30, "it has a copy")
+            for asked, named in ((one, other), (other, replica)):
+                asked.call("CLUSTER", "MEET", HOST, named.port)
+                wait_until(lambda: "two clusters with the same slots" in named.log(), 30, "refused")
+            wait_until(lambda: [len(s.nodes()) for s in (one, other, replica)] == [2, 1, 2], 30,
+                       "the handshakes have ended, and no node was added")
+            for server in (one, other):
+                wait_until(lambda: server.text("GET", LOW) == str(server.port), 30, "it serves")
+            for server in self.servers:
+                server.kill()
+
+
+class Replicas(Case):
+    def test_a_replica_without_data_redirects_readers(self):
+        with socket.create_server((HOST, 0)) as silent:
+            primary = self.owner_of_all("--cluster-announce-port", str(silent.getsockname()[1]))
+            replica = self.node()
+            self.follow(replica, primary)
+            wait_until(lambda: replica.info("replication")["role"] == "slave"
+                       and replica.cluster_info()["cluster_state"] == "ok", 30, "it follows")
+            replica.call("READONLY")
+            with self.assertRaisesRegex(RespError, "MOVED"):
+                replica.call("GET", LOW)
+        primary.call("CONFIG", "SET", "cluster-announce-port", 0)
+        wait_until(lambda: replica.text("GET", LOW) == str(primary.port), 30, "it has the key")
+
+    def test_stale_data_is_served_only_if_that_is_allowed(self):
+        primary = self.server("--repl-diskless-sync-delay", "0")
+        replica = self.server("--replicaof", f"{HOST} {primary.port}")
+        replica.start()
+        with self.assertRaisesRegex(RespError, "MASTERDOWN .* no data yet"):
+            replica.call("GET", "key")
+        primary.start()
+        primary.call("SET", "key", 1)
+        wait_until(lambda: replica.call("GET", "key") == b"1", 30, "it has the key")
+        primary.kill()
+        wait_until(lambda: replica.info("replication")["master_link_status"] == "down", 30, "down")
+        self.assertEqual(replica.call("GET", "key"), b"1")
+        replica.call("CONFIG", "SET", "replica-serve-stale-data", "no")
+        with self.assertRaisesRegex(RespError, "MASTERDOWN"):
+            replica.call("GET", "key")
+
+
+if __name__ == "__main__":
+    harness.main()
