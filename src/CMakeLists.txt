@@ -65,6 +65,7 @@ clusterkit_library(core
     engine/membership/bulletin.cc
     engine/membership/failure_detector.cc
     engine/membership/gossip_engine.cc
+    engine/membership/landmarks.cc
     engine/membership/membership.cc
     engine/placement/balance.cc
     engine/placement/board.cc

@@ -73,6 +73,10 @@ struct Hello {
   // the receiver's, a proxy or NAT is between them. Zero: not known.
   uint64_t socket = 0;
   std::optional<SeedGreeting> seeds = std::nullopt;  // Empty: the sender has no seeds.
+  // At a MEET: some slots of the sender's cluster, each with the shard that owns it. The top 16
+  // bits are the slot, and the others are the first six bytes of the shard's id.
+  static constexpr size_t kMaxLandmarks = 16;
+  std::vector<uint64_t> landmarks = {};
   friend bool operator==(const Hello&, const Hello&) = default;
 };
 

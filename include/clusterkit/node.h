@@ -178,6 +178,9 @@ class Node {
   // the event NodeAdded or MeetFailed. While nobody listens at the address, this node dials it
   // again for Options::HandshakeTimeout(). InvalidArgument: no usable address. ResourceExhausted:
   // max_nodes. Spec: "Node handshake".
+  //
+  // Two clusters do not merge, because one of them would lose its data. If both nodes know owners
+  // of the same slots, and know no common shard, the events are PeerRefused and MeetFailed.
   absl::Status Meet(const Endpoint& bus);
   // Makes this node the owner of slots that have none. AlreadyExists: a slot has an owner.
   // FailedPrecondition: this node is a replica or a witness.

@@ -13,6 +13,7 @@
 #include "core/own_shard.h"
 #include "core/peers.h"
 #include "core/seeds/seed_dialer.h"
+#include "engine/membership/landmarks.h"
 #include "engine/membership/membership.h"
 
 namespace clusterkit {
@@ -92,7 +93,7 @@ void Handshake::OnHello(Link& link, const Hello& hello) {
     link.target = link.lead_to;
     addresses_.OnFoundAt(hello.sender, {link.remote_host, link.remote_port});
   }
-  if (!link.outbound) SendHello(link, &hello.sender);
+  if (!link.outbound) SendHello(link, &hello);
   link.proxied = IsProxied(link, hello);
   // Redis's bus carries neither a socket nor a promise, and Redis itself holds no lease.
   const bool promised =
@@ -142,7 +143,7 @@ void Handshake::OnGoodbye(Link& link, const Goodbye& goodbye) {
   connections_.Close(id);
 }
 
-void Handshake::SendHello(const Link& link, const NodeId* dialler) {
+void Handshake::SendHello(const Link& link, const Hello* dialler) {
   Hello hello;
   hello.cluster_name = options_.cluster_name;
   hello.sender = table_.self_id();
@@ -150,7 +151,10 @@ void Handshake::SendHello(const Link& link, const NodeId* dialler) {
   hello.incarnation = process_.incarnation;
   hello.receiver_host = link.remote_host;
   hello.socket = link.socket;
-  hello.seeds = seeds_.Greet(link, dialler);
+  hello.seeds = seeds_.Greet(link, dialler != nullptr ? &dialler->sender : nullptr);
+  const bool meets =
+      dialler != nullptr ? !dialler->landmarks.empty() : membership_.InvitedAt(link.id).has_value();
+  if (meets && !hello.seeds) hello.landmarks = LandmarksOf(table_, options_);
   if (options_.group) hello.features |= kFeatureGroup;
   if (process_.resets) hello.features |= kFeatureResets;
   connections_.Say(link.id, std::move(hello));
@@ -165,6 +169,11 @@ std::optional<Goodbye> Handshake::ObjectionTo(const Link& link, const Hello& hel
   if (((hello.features & kFeatureGroup) != 0) != options_.group) {
     return Goodbye{Goodbye::Reason::kClusterName,
                    "a group's members and other nodes cannot share a cluster: correct the seeds"};
+  }
+  if (IsOfAnotherCluster(hello, table_, options_)) {
+    return Goodbye{Goodbye::Reason::kClusterName,
+                   "the nodes belong to two clusters with the same slots, and one would lose its "
+                   "data: reset the node that is to change its cluster"};
   }
   if (hello.max_version < kProtocolVersion || hello.min_version > kProtocolVersion) {
     return Goodbye{Goodbye::Reason::kVersion,

@@ -26,7 +26,7 @@ class Handshake : private Part {
 
  private:
   // `dialler` is null unless the hello answers another.
-  void SendHello(const Link& link, const NodeId* dialler);
+  void SendHello(const Link& link, const Hello* dialler);
   std::optional<Goodbye> ObjectionTo(const Link& link, const Hello& hello) const;
   void OnAnswerOfAnother(Link& link, const NodeId& found);
   void OnOutboundReady(Link& link);

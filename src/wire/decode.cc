@@ -438,6 +438,9 @@ absl::Status Decode(const v1::Hello& in, Hello& out) {
   CLUSTERKIT_RETURN_IF_ERROR(Decode(FieldPath(at, "sender"), in.sender(), out.sender));
   CLUSTERKIT_RETURN_IF_ERROR(Decode(FieldPath(at, "shard"), in.shard(), out.shard));
   out.socket = in.socket();
+  if (const auto count = static_cast<size_t>(in.landmarks_size()); count > Hello::kMaxLandmarks)
+    return FieldPath(at, "landmarks").OverLimit(count, "entries", Hello::kMaxLandmarks);
+  out.landmarks.assign(in.landmarks().begin(), in.landmarks().end());
   if (in.has_seeds())
     CLUSTERKIT_RETURN_IF_ERROR(Decode(FieldPath(at, "seeds"), in.seeds(), out.seeds.emplace()));
   return DecodeHost(FieldPath(at, "receiver_host"), in.receiver_host(), out.receiver_host);

@@ -292,6 +292,7 @@ void Encode(const Hello& hello, v1::Frame& frame) {
   out.set_shard(Bytes(hello.shard));
   out.set_receiver_host(hello.receiver_host);
   out.set_socket(hello.socket);
+  out.mutable_landmarks()->Add(hello.landmarks.begin(), hello.landmarks.end());
   if (hello.seeds) Encode(*hello.seeds, *out.mutable_seeds());
 }
 

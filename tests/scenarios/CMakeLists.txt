@@ -6,7 +6,7 @@
 # - Cluster node attributes: `node_details`
 # - The cluster bus; Cluster topology: `meet_and_gossip`, `link_resets`, `all_addresses_change`,
 #   `address_changed_at_run_time`, `addresses_exchanged`, `unannounced_addresses`, `lost_messages`
-# - Node handshake: `meet_and_gossip`, `meet_early`, `cluster_name_mismatch`
+# - Node handshake: `meet_and_gossip`, `meet_early`, `cluster_name_mismatch`, `two_clusters_meet`
 # - Failure detection: `pfail_silence`, `pfail_crash_evidence`, `short_pause`, `one_way_cut`,
 #   `fail_by_majority`, `two_primaries`, `fail_cleared`, `fail_notice_needs_proof`, `fast_restart`,
 #   `minority_cannot_fail`

@@ -263,6 +263,8 @@ Hello RandomHello(Rng& rng) {
   hello.shard = ShardId::Random(rng);
   hello.receiver_host = AnyHost(rng);
   hello.socket = Number(rng);
+  hello.landmarks.resize(rng.Below(Hello::kMaxLandmarks + 1));
+  for (uint64_t& landmark : hello.landmarks) landmark = Number(rng);
   if (rng.Chance(500)) return hello;
   SeedGreeting& seeds = hello.seeds.emplace();
   seeds.names.resize(rng.Below(SeedGreeting::kMaxNames + 1));

@@ -47,6 +47,14 @@ TEST_CASE("a cluster name has at most 64 bytes") {
   REQUIRE(Code(hello) == kExhausted);
 }
 
+TEST_CASE("a hello has at most 16 landmarks") {
+  Hello hello;
+  hello.landmarks.assign(Hello::kMaxLandmarks, UINT64_MAX);
+  REQUIRE(Code(hello) == kOk);
+  hello.landmarks.push_back(UINT64_MAX);
+  REQUIRE(Code(hello) == kExhausted);
+}
+
 TEST_CASE("a hello names at most 64 seeds, and fits the smallest first frame with them") {
   Hello hello;
   hello.cluster_name = std::string(64, 'n');
