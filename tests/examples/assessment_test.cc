@@ -164,12 +164,14 @@ TEST_CASE("a member that has not been heard differs in nothing, and false figure
                  Contains("\"slots_awaiting_lease\": 16384,"));
 }
 
-TEST_CASE("a group whose only share is between two owners is degraded, and not down") {
+TEST_CASE("a group is degraded while some slots are between two owners, and down while all are") {
   Overview overview = GroupOf(3, false);
+  overview.mutable_shards(0)->set_slots(1, 0);
+  CHECK(Assess(overview).state == State::kDegraded);
+  CHECK(Assess(overview).survives == 1);
   overview.clear_shards();
-  const Assessment assessment = Assess(overview);
-  CHECK(assessment.state == State::kDegraded);
-  CHECK(assessment.survives == 1);
+  CHECK(Assess(overview).state == State::kDown);
+  CHECK(Assess(overview).survives == -1);
 }
 
 TEST_CASE("a member whose handlers do not keep up takes no slots") {

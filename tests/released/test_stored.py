@@ -96,6 +96,8 @@ class Stored(unittest.TestCase):
 
     def node(self, program: str, directory: Path, port: int, options: List[Any]) -> Store:
         """Starts one of today's programs that take the flags of a Server."""
+        if any(str(option).startswith("--restore") for option in options):
+            options = [*options, "--bootstrap=automatic"]  # Stored folders need no such flag.
         node = Store(str(BIN / program), directory, port, options)
         self.addCleanup(node.kill)
         node.start()

@@ -175,8 +175,8 @@ TEST_CASE("Another installation at a lost address gets no data, and begins nothi
 TEST_CASE("A removed node stays out, although the seeds of the members lead to it") {
   NewNodes nodes;
   const std::vector<Name> four = {"a", "b", "c", "d"};
-  const std::vector<Name> seeds = GENERATE_COPY(four, std::vector<Name>{Deployed::kAll});
-  nodes.Start(four, seeds);
+  const bool by_name = GENERATE(false, true);
+  by_name ? nodes.Start(four) : nodes.Start(four, four);
   REQUIRE(nodes.Bootstrap("a") == absl::OkStatus());
   nodes.cluster.Advance(absl::Seconds(5));
   const NodeId id = nodes.cluster.IdOf("d");

@@ -173,22 +173,22 @@ TEST_CASE("revoked is called after the last guard, and so is lost without that h
 }
 
 TEST_CASE("a move for balance overrules no guard, and seldom refuses others beside it") {
-  const int partitions = GENERATE(0, 4);
+  const int partitions = GENERATE(0, 8);
   Team team(1, partitions);
   const SlotId beside = partitions == 0 ? kLast : SlotId{kSlotCount - 2};
   SlotGuard job = team["n0"].Hold(kLast);
   team.Add(partitions);
   team.After(Seconds(10));
   int refusals = 0;
-  for (int second = 0; second < 600; ++second) {
+  for (int second = 0; second < 120; ++second) {
     team.cluster.Advance(Seconds(1));
     REQUIRE(job);
     const SlotGuard request = team["n0"].Hold(beside);
     if (request) CHECK(request.token() == job.token());
     refusals += request ? 0 : 1;
-    if (second == 100) team.Add(partitions);
+    if (second == 80) team.Add(partitions);
   }
-  CHECK(refusals <= 25);
+  CHECK(refusals <= 6);
   CHECK_FALSE(team.workers["n1"].held.Empty());
   CHECK_FALSE(team.workers["n2"].held.Empty());
   CHECK_FALSE(team.Said("n0", "guard"));

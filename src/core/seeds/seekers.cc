@@ -231,11 +231,6 @@ std::string Seekers::WhyNotWith(const std::vector<NodeId>& followers) const {
         "start, or no member will ever return, run ",
         BootstrapCommand());
   }
-  if (stance != Stance::kOverrules && doubts) {
-    return absl::StrCat(kBootstrapGoesOn,
-                        "this node waits until all seeds of the other new nodes have answered; if "
-                        "this lasts, see the logs of those nodes");
-  }
   uint64_t needs = own_.stance == stance ? roll_.needs : 1, count = followers.size() + 1;
   for (const NodeId& id : followers) {
     const Seeking& seeking = *peers_.at(id).seeking;
@@ -243,6 +238,11 @@ std::string Seekers::WhyNotWith(const std::vector<NodeId>& followers) const {
   }
   for (const auto& [id, peer] : peers_) count += IsOlderSeeker(id) ? 1 : 0;
   if (count < needs) return TooFewHaveMet(count, needs);
+  if (stance != Stance::kOverrules && doubts) {
+    return absl::StrCat(kBootstrapGoesOn,
+                        "this node waits until all seeds of the other new nodes have answered; if "
+                        "this lasts, see the logs of those nodes");
+  }
   if (own_.needs == 0) {
     return absl::StrCat(kBootstrapGoesOn,
                         "this node listens for an existing cluster before it bootstraps one");

@@ -253,11 +253,14 @@ SeedBook::RollCall SeedBook::CallRoll(const BootstrapOrder& order,
   for (const Seeds::Seed& seed : seeds_->seeds) {
     if (!seed.lists_self && excludes(seed.name)) continue;
     if (!seed.lists_self && AddressesOf(seed).empty()) missing.insert(seed.name);
+    // A node that is cut off the end of a long name gets to know only some of the listed ones.
+    const bool beyond = !seed.lists_self && AddressesOf(seed).size() >= kAddressesOfLongName;
     for (const Endpoint& bus : AddressesInUse(seed)) {
       const std::optional<Answer>& answer = addresses_.at(bus).answer;
+      const bool says_new = answer && answer->greeting && answer->greeting->cluster == 0;
       if (answer && is_seeker(answer->node)) {
         present.insert(answer->node);
-      } else if (!excludes(bus)) {
+      } else if (!(beyond && says_new) && !excludes(bus)) {
         missing.insert(bus);
       }
     }
