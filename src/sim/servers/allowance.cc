@@ -61,8 +61,9 @@ bool Allowance::SurvivesLoss(const record::Version& version) const {
            // A set that is open has had no safe write, and its first one may be on its way.
            if (row.in_sync.open())
              return content.IsHosted(row.primary) && row.most_copies >= 2 && lost_.empty();
-           // The last of two copies could restart, and would then wait for an operator.
-           return row.in_sync.members.size() >= (content.IsHosted(row.primary) ? 3 : 2) &&
+           // The last of two copies waits for an operator if it restarts.
+           const size_t needed = restarts_ && content.IsHosted(row.primary) ? 3 : 2;
+           return row.in_sync.members.size() >= needed &&
                   std::ranges::all_of(row.in_sync.members, is_kept);
          });
 }

@@ -37,6 +37,8 @@ class Allowance {
   bool founded() const { return record_.newest() != nullptr; }
   bool hidden_loss() const { return hidden_loss_; }
   // While an operator removes a node, the cluster does not count as whole.
+  // The script may restart a process that has data.
+  void ExpectRestarts() { restarts_ = true; }
   void set_removing(bool removing) { removing_ = removing; }
 
   // As many of `wanted` as may stay broken for ever. The others are a majority of the voters. They
@@ -61,7 +63,7 @@ class Allowance {
   const RecordWatch& record_;
   std::set<NodeId> lost_;
   std::map<Name, int> starts_;
-  bool hidden_loss_ = false, removing_ = false;
+  bool hidden_loss_ = false, removing_ = false, restarts_ = false;
   std::optional<Instant> whole_since_;
 };
 

@@ -448,6 +448,11 @@ void ServerRun::OnStart() {
 }
 
 RunResult ServerRun::Judge(const std::vector<FaultScript::Step>& steps) {
+  for (const FaultScript::Step& step : steps) {
+    for (const char* word : {"crash", "stop", "reboot", "new-address", "fail", "old-disk"}) {
+      if (step.line.contains(word)) allowance_.ExpectRestarts();
+    }
+  }
   Play(steps);
   if (violations_.empty()) CheckAtEnd();
   load_.CheckHistories();
