@@ -41,8 +41,8 @@ struct Book : SeedBook {
     id.bytes[0] = static_cast<uint8_t>(host.back());
     return OnAnswer(BusAt(host), id, theirs, SameSeeds(own_cluster), now);
   }
-  Prospect AmongSeekers() const {
-    return Survey([](const NodeId& /*node*/) { return true; });
+  RollCall AmongSeekers(const BootstrapOrder& order = {}) const {
+    return CallRoll(order, [](const NodeId& /*node*/) { return true; });
   }
 
   Instant now;
@@ -68,8 +68,9 @@ TEST_CASE("a new node joins the cluster at most addresses of its name, and found
   Book book("workers", {"10.0.0.1", "10.0.0.2", "10.0.0.3"}, /*lists_self=*/false);
   CHECK_FALSE(book.Hears("10.0.0.1", book.SameSeeds(kTheirs)));
   const auto nobody = [](const NodeId& /*node*/) { return false; };
-  CHECK(absl::StrContains(book.Survey(nobody).objection, "a cluster answers at 10.0.0.1"));
-  CHECK(book.AmongSeekers().objection.empty());  // That node has forgotten its cluster since.
+  CHECK(absl::StrContains(book.SignOfCluster(book.now, nobody), "a cluster answers at 10.0.0.1"));
+  // That node has forgotten its cluster since.
+  CHECK(book.SignOfCluster(book.now, [](const NodeId& /*node*/) { return true; }).empty());
   CHECK(book.Hears("10.0.0.2", book.SameSeeds(kTheirs)));
 }
 
@@ -87,48 +88,56 @@ TEST_CASE("an address, and the name of a machine of a fixed cluster, lead there 
   CHECK(Book("node1", {"10.0.0.1", "fd00::1"}, false).Hears("10.0.0.1", fixed));
 }
 
-TEST_CASE("a foreign cluster at one address of a name does not hold a founding up") {
+TEST_CASE("a foreign cluster at one address of a name holds a founding up, unless it is excluded") {
   Book book("billing", {"10.0.0.1", "10.0.0.2"}, /*lists_self=*/true);
   CHECK_FALSE(book.Hears("10.0.0.1", Book::OtherSeeds(kTheirs)));
   book.Hears("10.0.0.2", book.SameSeeds(0));
   const auto seeks = [](const NodeId& node) { return node.bytes[0] == '2'; };
-  CHECK(book.Survey(seeks).objection.empty());
-  CHECK(book.Survey(seeks).needs == 2);
+  CHECK(book.SignOfCluster(book.now, seeks).empty());
+  CHECK(book.CallRoll({}, seeks).missing == std::vector{BusAt("10.0.0.1")});
+  const SeedBook::RollCall roll = book.CallRoll({.without = {BusAt("10.0.0.1")}}, seeks);
+  CHECK((roll.missing.empty() && roll.needs == 2));
   CHECK(absl::StrContains(book.Trouble(), "other seeds answer at 10.0.0.1"));
 }
 
-TEST_CASE("a founding needs more than half of a name's addresses") {
+TEST_CASE("a founding needs all addresses of a name") {
   Book book("workers", {"10.0.0.1", "10.0.0.2", "10.0.0.3"}, /*lists_self=*/true);
-  book.Hears("10.0.0.1", book.SameSeeds(0));
-  CHECK(absl::StrContains(book.AmongSeekers().objection, "half of the 4 addresses"));
-  book.Hears("10.0.0.2", book.SameSeeds(0));
-  CHECK(book.AmongSeekers().objection.empty());
-  CHECK(book.AmongSeekers().needs == 3);
+  for (const char* host : {"10.0.0.1", "10.0.0.2"}) book.Hears(host, book.SameSeeds(0));
+  CHECK(book.AmongSeekers().missing == std::vector{BusAt("10.0.0.3")});
+  book.Hears("10.0.0.3", book.SameSeeds(0));
+  CHECK(book.AmongSeekers().missing.empty());
+  CHECK(book.AmongSeekers().needs == 4);
   book.OnSilent(BusAt("10.0.0.2"));
-  CHECK_FALSE(book.AmongSeekers().objection.empty());
+  CHECK(book.AmongSeekers().missing == std::vector{BusAt("10.0.0.2")});
+}
+
+TEST_CASE("a seed without an address holds a founding up, unless it is excluded by its name") {
+  const Book book("node1", {}, /*lists_self=*/false);
+  CHECK(book.AmongSeekers().missing == std::vector{BusAt("node1")});
+  CHECK(book.AmongSeekers({.without = {BusAt("NODE1")}}).missing.empty());
 }
 
 TEST_CASE("further addresses of the node's own machine do not hold a founding up") {
-  CHECK(Book("localhost", {"::1"}, true, "127.0.0.1").AmongSeekers().objection.empty());
-  CHECK(Book("node9", {}, true, "node9").AmongSeekers().objection.empty());
+  CHECK(Book("localhost", {"::1"}, true, "127.0.0.1").AmongSeekers().missing.empty());
+  CHECK(Book("node9", {}, true, "node9").AmongSeekers().missing.empty());
   Book book("node9", {"192.168.0.9"}, /*lists_self=*/true);
-  CHECK_FALSE(book.AmongSeekers().objection.empty());
+  CHECK_FALSE(book.AmongSeekers().missing.empty());
   book.OnOwnHost("192.168.0.9");
-  CHECK(book.AmongSeekers().objection.empty());
+  CHECK(book.AmongSeekers().missing.empty());
 }
 
 TEST_CASE("a balancer that leads back to the node does not make the node its own seed") {
   Book book("balancer", {"10.0.0.1"}, /*lists_self=*/false);
   book.OnOwnHost("10.0.0.1");
-  CHECK_FALSE(book.ListsSelf());
+  CHECK_FALSE(book.AmongSeekers().missing.empty());
   CHECK(book.Hears("10.0.0.1", book.SameSeeds(kTheirs)));
 }
 
-TEST_CASE("at the address of a lost member, only a node without other seeds is invited") {
+TEST_CASE("at the address of a lost member, no node with other seeds is taken in") {
   Book book("10.0.0.1", {"10.0.0.1"}, /*lists_self=*/false);
   book.SetLost({BusAt("10.0.0.5")}, book.now);
   CHECK_FALSE(book.Hears("10.0.0.5", Book::OtherSeeds(0), kOurs));
-  CHECK(book.Hears("10.0.0.5", {.names = {1}, .alone = true}, kOurs));
+  CHECK_FALSE(book.Hears("10.0.0.5", {.names = {1}, .alone = true}, kOurs));
 }
 
 }  // namespace

@@ -252,10 +252,12 @@ SeedBook::RollCall SeedBook::CallRoll(const BootstrapOrder& order,
   };
   for (const Seeds::Seed& seed : seeds_->seeds) {
     if (!seed.lists_self && excludes(seed.name)) continue;
-    if (!seed.lists_self && AddressesOf(seed).empty()) missing.insert(seed.name);
+    // A balancer may lead back to this node at one time, and to a member at another.
+    const std::vector<Endpoint> in_use = AddressesInUse(seed);
+    if (!seed.lists_self && in_use.empty()) missing.insert(seed.name);
     // A node that is cut off the end of a long name gets to know only some of the listed ones.
     const bool beyond = !seed.lists_self && AddressesOf(seed).size() >= kAddressesOfLongName;
-    for (const Endpoint& bus : AddressesInUse(seed)) {
+    for (const Endpoint& bus : in_use) {
       const std::optional<Answer>& answer = addresses_.at(bus).answer;
       const bool says_new = answer && answer->greeting && answer->greeting->cluster == 0;
       if (answer && is_seeker(answer->node)) {
