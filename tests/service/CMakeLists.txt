@@ -21,7 +21,7 @@ clusterkit_test(deployment_test LABEL sim
           group_handle_test.cc group_status_test.cc dropped_seeker_test.cc
           lost_state_files_test.cc distance_test.cc server_log_test.cc dead_voter_test.cc
           handover_test.cc overload_test.cc recover_plan_test.cc remove_test.cc
-          restarted_copy_test.cc lost_volume_test.cc
+          restarted_copy_test.cc lost_volume_test.cc damaged_copy_test.cc
           ../wire/allocation_meter.cc
   LINK clusterkit::sim clusterkit::server clusterkit::wire)
 # For the simulated operator. The objects of `ops` are in the simulator already.

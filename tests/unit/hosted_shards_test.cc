@@ -125,6 +125,15 @@ TEST_CASE("a shard that no copy can serve tries each in turn, ever more slowly")
     CHECK(std::set(primaries.begin() + i, primaries.begin() + i + 3).size() == 3);
 }
 
+TEST_CASE("an agreeing copy at a doubtful node succeeds before a copy that differs") {
+  StalledShard f;
+  f.Say(2, {.shard = Shard(16), .copy = 2, .synced = true, .serves = Epoch(), .differs = true});
+  f.back_offs.Begin(Node(3), f.now);
+  f.now = f.now + absl::Seconds(1);
+  REQUIRE(f.Wait(absl::Minutes(1)) < absl::Minutes(1));
+  CHECK(RowOf(f.version, 16).primary == Fixture::Replica(3));
+}
+
 TEST_CASE("the copy that a recovery has chosen stays, and no copy without data succeeds it") {
   StalledShard f;
   f.Change([](Proposal& proposal) { proposal.Waive(Fixture::Replica(1)); });

@@ -68,6 +68,7 @@ Successor ChooseSuccessor(const Content& content, const Row& row, const std::vec
                              .id = id};
     if (successor.best && !rank.Precedes(first)) continue;
     first = rank;
+    successor.differs = replica->differs;
     successor.best = {ElectRequest::Cause::kPrimaryFailed, id, report.process, replica->copy,
                       row.term};
   }

@@ -29,6 +29,7 @@ health::Evidence EvidenceIn(const Report& report, const Content& content, bool b
 
 struct Successor {
   std::optional<ElectRequest> best;  // Empty: no replica may lead.
+  bool differs = false;              // That replica is known to have differed from its primary.
   bool final = true;                 // No candidate still receives entries.
 };
 // Chooses by SuccessorRank among the replicas that may be elected. If `among` is not empty, only

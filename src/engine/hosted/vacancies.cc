@@ -63,7 +63,8 @@ absl::Duration Vacancies::Timeout(const Row& row) const {
   return health::BackOff(options_.StallTimeout(), doublings, options_.node_timeout);
 }
 
-// Healthy nodes come first, and a node that has lost this shard comes last of all.
+// Healthy nodes come first, and a node that has lost this shard comes after the others. A copy that
+// is known to differ comes last of all.
 Successor Vacancies::Choose(const Content& content, const Row& row,
                             const std::vector<NodeId>& among, HeardFrom heard, Instant now) const {
   const auto found = losses_.find(row.shard);
@@ -75,13 +76,16 @@ Successor Vacancies::Choose(const Content& content, const Row& row,
   };
   // After a recovery the copies may differ by safe writes, so freshness outweighs a suspicion.
   const bool recovers = row.in_sync.open() && row.in_sync.tainted;
+  std::optional<Successor> last_resort;
   for (bool direct = !recovers;;) {
     const Successor successor = ChooseSuccessor(content, row, among, [&](const NodeId& node) {
       const Report* report =
           !std::ranges::contains(barred, node, &Loss::node) ? heard(node) : nullptr;
       return report != nullptr && direct && is_doubtful(*report) ? nullptr : report;
     });
-    if (successor.best || (!direct && barred.empty())) return successor;
+    if (successor.best && !successor.differs) return successor;
+    if (successor.best && !last_resort) last_resort = successor;
+    if (!direct && barred.empty()) return last_resort.value_or(successor);
     if (!std::exchange(direct, false)) barred = barred.first(barred.size() - 1);
   }
 }

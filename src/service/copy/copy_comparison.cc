@@ -11,12 +11,13 @@ constexpr size_t kMostBytesCompared = 64 << 10;
 
 }  // namespace
 
-SlotDigests CopyComparison::Digests(SlotId first) {
+SlotDigests CopyComparison::Digests(SlotId first, uint64_t inquiry) {
   long_.reset();
-  SlotDigests all{first, {}};
+  SlotDigests all{.first = first, .digests = {}, .inquiry = inquiry};
+  const size_t most = inquiry != 0 ? 1 : kMostDigests;
   size_t left = kMostBytesCompared;
-  for (SlotId slot = first;
-       slot.value < kSlotCount && all.digests.size() < kMostDigests && left > 0; ++slot.value) {
+  for (SlotId slot = first; slot.value < kSlotCount && all.digests.size() < most && left > 0;
+       ++slot.value) {
     SlotDigester digester(machine_.calls().Copy(slot));
     const absl::StatusOr<bool> done = digester.Work(left);
     machine_.Remember(done.status());
@@ -25,7 +26,7 @@ SlotDigests CopyComparison::Digests(SlotId first) {
       if (!digester.error().ok()) last_error_ = digester.error();
       all.digests.push_back(digester.digest());
     } else {
-      long_ = {slot, log_.applied().offset, std::move(digester), false, std::nullopt};
+      long_ = {slot, log_.applied().offset, std::move(digester), false, std::nullopt, inquiry};
       all.more = true;
       break;
     }
@@ -41,7 +42,7 @@ std::optional<SlotDigests> CopyComparison::GoOn() {
   if (!done.ok() || !*done) return std::nullopt;
   long_->done = true;
   if (!long_->digester.error().ok()) last_error_ = long_->digester.error();
-  SlotDigests digest{long_->slot, {long_->digester.digest()}, false, long_->offset};
+  SlotDigests digest{long_->slot, {long_->digester.digest()}, false, long_->offset, long_->inquiry};
   CompareLong();
   return digest;
 }
@@ -50,6 +51,7 @@ void CopyComparison::Stop() {
   theirs_ = SlotDigests();
   last_error_ = absl::OkStatus();
   copied_more_ = false;
+  answer_.reset();
   long_.reset();
 }
 
@@ -81,15 +83,18 @@ void CopyComparison::CompareNow() {
     } else {
       difference_ = {slot, compare_at_};
     }
+    if (theirs.inquiry != 0) answer_ = {theirs.inquiry, slot};
     if (++slot.value == kSlotCount) return;
   }
-  if (theirs.more)
-    long_ = {slot, compare_at_, SlotDigester(machine_.calls().Copy(slot)), false, std::nullopt};
+  if (!theirs.more) return;
+  long_ = {slot,  compare_at_,  SlotDigester(machine_.calls().Copy(slot)),
+           false, std::nullopt, theirs.inquiry};
 }
 
 void CopyComparison::CompareLong() {
   if (!long_->done || !long_->theirs) return;
   Judge(long_->digester, *long_->theirs, {long_->slot, long_->offset});
+  if (long_->inquiry != 0) answer_ = {long_->inquiry, long_->slot};
   long_.reset();
 }
 

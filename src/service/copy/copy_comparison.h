@@ -21,8 +21,8 @@ class CopyComparison {
   CopyComparison(const CopyLog& log, const SnapshotInstall& snapshot, CopyMachine& machine)
       : log_(log), snapshot_(snapshot), machine_(machine) {}
 
-  // At the leader, of a few slots from `first` on: fewer if they are large.
-  SlotDigests Digests(SlotId first);
+  // At the leader, of a few slots from `first` on: fewer if they are large, and one for an inquiry.
+  SlotDigests Digests(SlotId first, uint64_t inquiry = 0);
   // Goes on with a slot that is too long to be looked at in one go. For a leader: the digest, when
   // it is known.
   std::optional<SlotDigests> GoOn();
@@ -37,6 +37,12 @@ class CopyComparison {
     uint64_t offset = 0;
   };
   std::optional<Difference> TakeDifference() { return std::exchange(difference_, std::nullopt); }
+  // The inquiry whose slot has been compared. Once. TakeDifference() has the result.
+  struct Answer {
+    uint64_t inquiry = 0;
+    SlotId slot;
+  };
+  std::optional<Answer> TakeAnswer() { return std::exchange(answer_, std::nullopt); }
   // At a follower, once: this copy could copy a slot that the leader could not.
   bool TakeCopiedMore() { return std::exchange(copied_more_, false); }
   // At the leader: why it last could not.
@@ -55,6 +61,7 @@ class CopyComparison {
     SlotDigester digester;
     bool done = false;
     std::optional<uint64_t> theirs;
+    uint64_t inquiry = 0;
   };
 
   // The entry after which CompareNow() is owed.
@@ -78,6 +85,7 @@ class CopyComparison {
   uint64_t compare_at_ = 0;
   std::optional<LongSlot> long_;
   std::optional<Difference> difference_;
+  std::optional<Answer> answer_;
   absl::Status last_error_;
   bool copied_more_ = false;
   bool distrusted_ = false;

@@ -25,6 +25,8 @@ struct SlotDigests {
   // The next slot is long. Its digest, as of the same record, follows in a message of its own.
   bool more = false;
   uint64_t offset = 0;  // Of that record, if this is such a message.
+  // Not zero: the leader asks all replicas about this one slot. See ConfirmMessage::inquiry.
+  uint64_t inquiry = 0;
   bool Empty() const { return digests.empty() && !more; }
   friend bool operator==(const SlotDigests&, const SlotDigests&) = default;
 };

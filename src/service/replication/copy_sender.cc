@@ -292,15 +292,40 @@ SlotDigests CopySender::NextDigests() {
   // Other damage is found by the pass through all slots.
   const CopyLog& log = copy_->log();
   const uint64_t end = log.end().offset;
-  if (std::exchange(compare_written_, !compare_written_) && log.before().offset < end &&
-      std::exchange(compared_write_, end) != end) {
-    return copy_->comparison().Digests(log.At(end).slot);
+  if (std::exchange(compare_written_, !compare_written_)) {
+    if (inquiry_) return copy_->comparison().Digests(inquiry_->slot, inquiry_->number);
+    if (log.before().offset < end && std::exchange(compared_write_, end) != end)
+      return copy_->comparison().Digests(log.At(end).slot);
   }
   SlotDigests digests = copy_->comparison().Digests(compare_next_);
   const size_t next = compare_next_.value + digests.digests.size() + (digests.more ? 1 : 0);
   compare_next_.value = next % kSlotCount;
   if (next >= kSlotCount) ++compared_;
   return digests;
+}
+
+void CopySender::AdvanceInquiry() {
+  if (replicas_.size() < 2) return inquiry_.reset();  // Two copies have no majority.
+  if (!inquiry_) {
+    for (const auto& [link, replica] : replicas_) {
+      if (replica.confirmed.disputed) inquiry_ = {++inquiries_, *replica.confirmed.disputed};
+    }
+    return;
+  }
+  std::vector<LinkId> differing;
+  for (const auto& [link, replica] : replicas_) {
+    if (replica.confirmed.inquiry != inquiry_->number) return;
+    if (replica.confirmed.disputed == inquiry_->slot) differing.push_back(link);
+  }
+  const size_t agreeing = replicas_.size() - differing.size() + 1;
+  if (differing.size() > agreeing) outvoted_ = inquiry_->slot;
+  if (differing.size() < agreeing) {
+    for (const LinkId link : differing) {
+      Send(link, replicas_.at(link),
+           RecordsMessage{.term = term_, .safe = safe_, .records = {}, .outvoted = true});
+    }
+  }
+  inquiry_.reset();
 }
 
 void CopySender::OnQueueMoved(Instant at) {
@@ -321,6 +346,7 @@ void CopySender::Tick(Instant now, uint64_t time, bool compares) {
       snapshot->debt = std::max(snapshot->debt, 0.0) - rate_ * absl::ToDoubleSeconds(passed);
   }
   Feed(Turn::Spent());
+  AdvanceInquiry();
   const SlotDigests digests = compares ? NextDigests() : SlotDigests();
   std::vector<LinkId> silent;
   for (auto& [link, replica] : replicas_) {
@@ -328,7 +354,8 @@ void CopySender::Tick(Instant now, uint64_t time, bool compares) {
     const bool blocks_writes = replica.deferred_bytes() > most_deferred_bytes_;
     if (now - (blocks_writes ? replica.advanced : replica.heard) > timeout_) {
       silent.push_back(link);
-    } else if (!digests.Empty() && link == compares_) {
+    } else if (!digests.Empty() &&
+               (link == compares_ || (digests.inquiry != 0 && IsCurrent(replica)))) {
       Send(link, replica, RecordsMessage{term_, safe_, {}, digests});
     } else if (replica.inflights.empty() && !replica.amid_slot()) {
       Send(link, replica, RecordsMessage{term_, safe_, {}});

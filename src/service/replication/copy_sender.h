@@ -78,6 +78,8 @@ class CopySender {
   // Sends heartbeats and closes silent links. With `compares`, one replica also gets digests by
   // which it checks its data. `time` becomes RecordsMessage::time.
   void Tick(Instant now, uint64_t time = 0, bool compares = true);
+  // Once: most copies have differed from the one here in this slot.
+  std::optional<SlotId> TakeOutvoted() { return std::exchange(outvoted_, std::nullopt); }
   std::vector<Outgoing> Take() { return std::exchange(outgoing_, {}); }
   // Does what Take() does, without an allocation. `take` must not call the sender.
   template <typename Take>
@@ -151,9 +153,12 @@ class CopySender {
   // The replica has been sent the whole log, and its window has room.
   bool IsCurrent(const Replica& replica) const;
   // Returns the replica that compares digests next, if any. One replica compares all slots before
-  // the next begins, so that a damaged leader does not overwrite all sound copies at once.
+  // the next begins.
   std::optional<LinkId> NextToCompare() const;
   SlotDigests NextDigests();
+  // A difference does not show which copy is wrong. So the leader asks all replicas about that
+  // slot, and the minority is replaced, which may be the leader.
+  void AdvanceInquiry();
   void HangUp(LinkId link);
 
   ShardCopy* copy_;
@@ -167,11 +172,18 @@ class CopySender {
   uint64_t safe_ = 0;
   uint64_t round_ = 0;
   std::optional<std::vector<CopyId>> in_sync_;
-  bool compare_written_ = true;  // Every second comparison prefers the slot of a new write.
+  bool compare_written_ = true;  // Every second comparison prefers a disputed or written slot.
   uint64_t compared_write_ = 0;  // The offset of the last record whose slot was compared.
   SlotId compare_next_;
   uint32_t compared_ = 0;           // Counts the finished passes through all slots.
   std::optional<LinkId> compares_;  // The replica that gets the digests.
+  struct Inquiry {
+    uint64_t number = 0;
+    SlotId slot;
+  };
+  std::optional<Inquiry> inquiry_;
+  uint64_t inquiries_ = 0;
+  std::optional<SlotId> outvoted_;
   // The slot at which a snapshot has failed, until a snapshot passes that slot.
   struct Uncopied {
     SlotId slot;

@@ -6,6 +6,7 @@
 #include <cstdint>
 #include <memory>
 #include <optional>
+#include <utility>
 
 #include "absl/status/status.h"
 #include "clusterkit/time.h"
@@ -23,12 +24,24 @@ struct AgeProof {
 };
 
 struct CopyTrust {
+  // A snapshot repairs local damage, but not a state machine that makes copies differ again and
+  // again. The shard has one copy fewer during each snapshot, so they must be rare.
+  static constexpr absl::Duration kBetweenReplacements = absl::Hours(1);
+
+  bool MayBeReplaced(Instant now) const { return now - distrusted_at >= kBetweenReplacements; }
+  // The difference is not this copy's fault, or no longer of interest.
+  void EndDispute() {
+    if (std::exchange(disputed, std::nullopt)) agreement = absl::OkStatus();
+    differing = 0;
+  }
+
   std::optional<AgeProof> age;
   bool lost = false;       // The node was told that the data of its slots is not here.
   bool diverged = false;   // The leader lacks entries that this copy knows to be committed.
   int yields = 0;          // How often the restarted copy has given way to a further one.
   uint64_t differing = 0;  // The ShardCopy::number() under which a comparison found a difference.
-  absl::Status agreement;  // See Service::Status.
+  std::optional<SlotId> disputed;  // Where, until the other copies have decided who is right.
+  absl::Status agreement;          // See Service::Status.
   Instant distrusted_at =
       Instant::InfinitePast();  // When the copy was last replaced for differing.
 };

@@ -16,9 +16,6 @@ namespace {
 // A diverged follower waits this long between requests, as each request begins a futile snapshot.
 constexpr absl::Duration kAfterDivergence = absl::Seconds(5);
 
-// A follower whose data differs from the leader's replaces the data at most once in this time.
-constexpr absl::Duration kBetweenReplacements = absl::Hours(1);
-
 }  // namespace
 
 void FollowerRole::Advance(const ShardAssignment& assigned) {
@@ -89,6 +86,7 @@ void FollowerRole::OnMessage(CopyMessage message, size_t bytes) {
     context_.HearTime(
         upstream_->leader, records->time,
         upstream_->dialled + absl::Microseconds(std::min(records->echo, kLatestTime)));
+    upstream_->outvoted = upstream_->outvoted || records->outvoted;
     if (auto& lags = context_.process().lags; lags && records->queue_moved) {
       const ShardId& shard = context_.control().assignment()->self.shard;
       lags->OnQueueMovedAt(record::ReplicaAt(upstream_->leader, shard), context_.Now());
@@ -117,31 +115,43 @@ void FollowerRole::Work(const Turn& turn) {
   if (upstream_->receiver.begun() && std::exchange(trust_.diverged, false))
     trust_.agreement = absl::OkStatus();
   last_io_ = context_.Now();
-  if (Disagrees()) return links_.HangUp(upstream_->link);  // The next link begins with a snapshot.
+  NoteComparison();
+  if (GivesDataUp())
+    return links_.HangUp(upstream_->link);  // The next link begins with a snapshot.
   confirm_due_ = true;
   if (copy_.whole() && std::exchange(trust_.lost, false))
     context_.control().ReportDataPresent(true);
   if (upstream_) reads_.OnProgress(upstream_->receiver.proven());
 }
 
-// A snapshot repairs local damage. A snapshot does not repair a state machine that makes replicas
-// differ again and again, and the shard has one replica fewer during the install.
-bool FollowerRole::Disagrees() {
+void FollowerRole::NoteComparison() {
   const auto difference = copy_.comparison().TakeDifference();
-  if (!difference) return false;
+  const auto answer = copy_.comparison().TakeAnswer();
+  if (answer) upstream_->inquiry = answer->inquiry;
+  if (!difference) {
+    if (answer && trust_.disputed == answer->slot) trust_.EndDispute();
+    return;
+  }
   trust_.differing = copy_.number();
-  const bool again = context_.Now() - trust_.distrusted_at < kBetweenReplacements;
-  // With only two replicas, either may be the right one, and a replacement would leave just one.
-  const bool others = context_.Assignment()->CountOnline() > 2;
+  // The slot of an inquiry stays in dispute until the leader has counted the answers.
+  if (answer || !trust_.disputed) trust_.disputed = difference->slot;
   const bool first = trust_.agreement.ok();
   trust_.agreement = absl::DataLossError(absl::StrCat(
       "slot ", difference->slot.value, " differed from the primary's after entry ",
       difference->offset, ": ",
-      again    ? "Apply() or Copy() does not depend on the writes alone, and must be corrected"
-      : others ? "this copy is replaced; if that happens again, correct Apply() or Copy()"
-               : "there are only two copies, so this one stays: find out which one is right"));
+      !trust_.MayBeReplaced(context_.Now())
+          ? "Apply() or Copy() does not depend on the writes alone, and must be corrected"
+      : context_.Assignment()->CountOnline() > 2
+          ? "the copy in the minority is replaced; if that happens again, correct Apply() or Copy()"
+          : "there are only two copies, so this one stays: find out which one is right"));
   if (first) context_.Say(trust_.agreement);
-  if (again || !others) return false;
+}
+
+bool FollowerRole::GivesDataUp() {
+  if (!std::exchange(upstream_->outvoted, false) || !trust_.disputed ||
+      !trust_.MayBeReplaced(context_.Now()))
+    return false;
+  trust_.disputed.reset();
   trust_.distrusted_at = context_.Now();
   copy_.comparison().Distrust();
   return true;
@@ -158,6 +168,8 @@ void FollowerRole::Confirm() {
   confirm.low_on_space = context_.process().disk->low();
   confirm.held = context_.WasJustHeld();
   confirm.copied_more = copy_.comparison().TakeCopiedMore();
+  confirm.disputed = trust_.disputed;
+  confirm.inquiry = upstream_->inquiry;
   if (std::exchange(time_due_, false)) {
     confirm.time = MicrosOf(context_.OwnWallTime());
     confirm.stamp = absl::ToInt64Microseconds(context_.Now() - upstream_->dialled);

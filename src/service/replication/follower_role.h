@@ -85,10 +85,12 @@ class FollowerRole {
     CopyReceiver receiver;
     Instant dialled;  // Stamps count from here, so that no echo is one of another process.
     std::optional<absl::Status> taken = std::nullopt;  // By TakeIn(), for Work().
+    uint64_t inquiry = 0;                              // See ConfirmMessage.
+    bool outvoted = false;                             // See RecordsMessage.
   };
 
-  // Returns true if this follower's data must be replaced by a snapshot.
-  bool Disagrees();
+  void NoteComparison();
+  bool GivesDataUp();  // Because most copies have differed from this one.
 
   ServiceContext& context_;
   PeerLinks& links_;

@@ -12,7 +12,7 @@ namespace clusterkit {
 namespace {
 
 constexpr uint64_t kLastPart = 1, kPartOfRequests = 2;
-constexpr uint64_t kQueueMoved = 1;
+constexpr uint64_t kQueueMoved = 1, kOutvoted = 2;
 
 struct WriteBody {
   BytesWriter& out;
@@ -35,15 +35,18 @@ struct WriteBody {
     out.Number(message.taken);
     out.Number(message.copy);
     out.At({message.term, message.offset});
-    const bool longest =
-        message.held || message.copied_more || message.probe != 0 || message.stamp != 0;
+    const bool compared = message.disputed || message.inquiry != 0;
+    const bool stamped = message.stamp != 0 || compared;
+    const bool longest = message.held || message.copied_more || message.probe != 0 || stamped;
     if (message.succeeded == 0 && !message.low_on_space && message.time == 0 && !longest) return;
     out.Number(message.succeeded);
     out.Number(message.low_on_space ? 1 : 0);
     out.Number(message.time);
     if (longest) out.Number((message.held ? 1 : 0) | (message.copied_more ? 2 : 0));
-    if (message.probe != 0 || message.stamp != 0) out.Number(message.probe);
-    if (message.stamp != 0) out.Number(message.stamp);
+    if (message.probe != 0 || stamped) out.Number(message.probe);
+    if (stamped) out.Number(message.stamp);
+    if (compared) out.Number(message.inquiry);
+    if (message.disputed) out.Number(message.disputed->value);
   }
   void operator()(const ResumeMessage& message) const {
     out.At({message.term, message.offset});
@@ -78,7 +81,10 @@ struct WriteBody {
     out.At({message.term, message.safe});
     out.Number(message.records.count);
     out.Raw(message.records.bytes);
-    const bool longest = message.probe != 0 || message.echo != 0 || message.queue_moved;
+    const uint64_t flags =
+        (message.queue_moved ? kQueueMoved : 0) | (message.outvoted ? kOutvoted : 0);
+    const bool flagged = flags != 0 || message.digests.inquiry != 0;
+    const bool longest = message.probe != 0 || message.echo != 0 || flagged;
     if (message.digests.Empty() && message.time == 0 && !longest) return;
     out.Number(message.digests.first.value);
     out.Number(message.digests.more ? 1 : 0);
@@ -87,8 +93,9 @@ struct WriteBody {
     for (const uint64_t digest : message.digests.digests) out.Number(digest);
     if (message.time != 0 || longest) out.Number(message.time);
     if (longest) out.Number(message.probe);
-    if (message.echo != 0 || message.queue_moved) out.Number(message.echo);
-    if (message.queue_moved) out.Number(kQueueMoved);
+    if (message.echo != 0 || flagged) out.Number(message.echo);
+    if (flagged) out.Number(flags);
+    if (message.digests.inquiry != 0) out.Number(message.digests.inquiry);
   }
   void operator()(const OfferMessage& message) const {
     out.Number(message.slot.value);
@@ -160,6 +167,8 @@ void Read(BytesReader& in, ConfirmMessage& message) {
   message.copied_more = (flags & 2) != 0;
   if (!in.rest().empty()) message.probe = in.Number();
   if (!in.rest().empty()) message.stamp = in.Number();
+  if (!in.rest().empty()) message.inquiry = in.Number();
+  if (!in.rest().empty()) message.disputed = in.Slot();
 }
 void Read(BytesReader& in, ResumeMessage& message) {
   const Position at = in.At();
@@ -211,7 +220,10 @@ void Read(BytesReader& in, RecordsMessage& message) {
   if (!in.rest().empty()) message.time = in.Number(kLatestTime);
   if (!in.rest().empty()) message.probe = in.Number();
   if (!in.rest().empty()) message.echo = in.Number();
-  if (!in.rest().empty()) message.queue_moved = (in.Number() & kQueueMoved) != 0;
+  const uint64_t flags = in.rest().empty() ? 0 : in.Number();
+  message.queue_moved = (flags & kQueueMoved) != 0;
+  message.outvoted = (flags & kOutvoted) != 0;
+  if (!in.rest().empty()) message.digests.inquiry = in.Number();
 }
 
 void Read(BytesReader& in, OfferMessage& message) {

@@ -62,6 +62,10 @@ struct ConfirmMessage {
   uint64_t probe = 0;  // Not zero: a number that the leader is to send back. See ReplicaReads.
   // With `time`: the age of the link at the sender, in microseconds. See RecordsMessage::echo.
   uint64_t stamp = 0;
+  // The slot in which the sender has differed from a leader, and the last SlotDigests::inquiry
+  // that it has answered on this link. So it agrees about that inquiry's slot, unless it names it.
+  std::optional<SlotId> disputed = {};
+  uint64_t inquiry = 0;
   friend bool operator==(const ConfirmMessage&, const ConfirmMessage&) = default;
 };
 
@@ -111,6 +115,7 @@ struct RecordsMessage {
   // for the other direction.
   uint64_t echo = 0;
   bool queue_moved = false;  // Since the last such message. See health::Overload.
+  bool outvoted = false;     // Most copies agree with the leader about the slot in dispute.
 };
 
 // What does the target have of a slot that is to move, or was handed off?

@@ -52,6 +52,7 @@ void PrimaryRole::OnElected(const Leadership::Election& election) {
   won_ = election.term;
   if (!election_) since_ = context_.Now();
   election_ = election;
+  outvoted_ = false;
   watch_.OnElected(context_.Now());
   if (election.unclean) watch_.Forget();
 }
@@ -83,7 +84,7 @@ void PrimaryRole::Advance(const ShardAssignment& assigned, bool paused) {
     if (!origin.ok()) return context_.Say(origin.status());
     if (!copy_.Lead(*won_, election_->unclean, *origin)) return StopLeading();
     trust_.diverged = false;
-    trust_.differing = 0;
+    trust_.EndDispute();
     if (leader_) {
       leader_->sender().OnTerm(*won_);
     } else {
@@ -211,8 +212,23 @@ bool PrimaryRole::ChecksRestart() const {
   return election_ && !election_->unclean && copy_.log().MayHaveGoneBack(election_->in_sync.term);
 }
 
+void PrimaryRole::HeedReplicas() {
+  const std::optional<SlotId> slot = leader_ ? leader_->sender().TakeOutvoted() : std::nullopt;
+  if (!slot || !trust_.MayBeReplaced(context_.Now())) return;
+  outvoted_ = true;
+  trust_.differing = copy_.number();
+  trust_.distrusted_at = context_.Now();
+  trust_.agreement = absl::DataLossError(
+      absl::StrCat("slot ", slot->value,
+                   " differed from that of most replicas, so this node steps down and its ",
+                   "copy is replaced; if that happens again, correct Apply() or Copy()"));
+  context_.Say(trust_.agreement);
+  copy_.comparison().Distrust();
+}
+
 bool PrimaryRole::FitToLead(const ShardAssignment& assigned) {
-  if (!copy_.health().ok()) return StepDown(OnlineReplicas(assigned));
+  HeedReplicas();
+  if (!copy_.health().ok() || outvoted_) return StepDown(OnlineReplicas(assigned));
   if (const auto& trouble = watch_.trouble()) {
     context_.Say(Explain(*trouble));
     return StepDown(trouble->successors);

@@ -46,6 +46,7 @@ class PrimaryRole {
   }
 
  private:
+  void HeedReplicas();
   bool FitToLead(const ShardAssignment& assigned);
   bool ReportWork(const ShardAssignment& assigned);  // True: the controller hears of progress.
   bool FillsReplicas(const ShardAssignment& assigned) const;
@@ -74,6 +75,7 @@ class PrimaryRole {
   std::map<LinkId, FollowMessage> followers_;      // They wait until this node leads.
   std::optional<std::vector<NodeId>> successors_;  // While this node steps down.
   Instant stepped_down_;
+  bool outvoted_ = false;  // Most copies have differed from this one, since the last election.
   std::optional<uint64_t> hung_at_;  // The offset at which this copy has told that the disk hangs.
   std::map<SlotId, OfferMessage> first_offers_;  // These slots are claimed, and not in the log yet.
   std::optional<Leader> leader_;
