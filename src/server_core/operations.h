@@ -30,7 +30,7 @@ class Operations final : public FrameHandler {
   // See Overview::Own::manual_bootstrap.
   void set_manual_bootstrap(bool manual) { manual_bootstrap_ = manual; }
   // For a service only. `ready` is that of Service::Status.
-  void Tick(bool ready) { readiness_.Tick(*service_, *node_.view(), ready, ports_.now()); }
+  void Tick(bool ready) { readiness_.Tick(*service_, node_, ready, ports_.now()); }
   void OnEvent(const Event& event);
   void OnEvent(const RecordEvent& event);
   absl::Time Time() const { return service_ != nullptr ? service_->time() : ports_.wall_clock(); }

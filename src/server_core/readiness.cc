@@ -1,6 +1,7 @@
 #include "server_core/readiness.h"
 
 #include <algorithm>
+#include <memory>
 #include <utility>
 
 #include "engine/health/thresholds.h"
@@ -14,8 +15,10 @@ bool HasCopy(const placement::Shard& shard, const NodeId& node, placement::Copy:
 
 }  // namespace
 
-bool Readiness::IsAwaited(const ServiceReport& report, const ClusterView& view) {
+bool Readiness::IsAwaited(const ServiceReport& report, const Node& node, Instant now) {
   using State = placement::Copy::State;
+  const std::shared_ptr<const ClusterView> latest = node.view();
+  const ClusterView& view = *latest;
   if (!report.many_shards || view.self().voting == Voting::kWitness) return false;
   if (view.record() == nullptr || report.shards.empty()) return true;
   const NodeId& self = view.self().id;
@@ -27,9 +30,15 @@ bool Readiness::IsAwaited(const ServiceReport& report, const ClusterView& view) 
   }
   // A newcomer takes each member for online until it has tried to reach that member.
   const auto runs = [&](const NodeId& id) {
-    const NodeView* node = view.Find(id);
-    return node != nullptr && node->health == Health::kOnline && node->linked;
+    const NodeView* other = view.Find(id);
+    return other != nullptr && other->health == Health::kOnline && other->linked;
   };
+  // A node that restarts amid its refill is still needed, if no other can take its place.
+  const auto can_hold = [&](const auto& other) {
+    return other->id != self && other->voting != Voting::kWitness && runs(other->id);
+  };
+  const bool is_needed =
+      *began_empty_ || std::ranges::count_if(view.nodes(), can_hold) < report.policy.copies;
   const auto is_complete = [&](const placement::Copy& copy) {
     return runs(copy.node) &&
            (copy.state != State::kFilling || std::ranges::contains(report.far_nodes, copy.node));
@@ -39,17 +48,23 @@ bool Readiness::IsAwaited(const ServiceReport& report, const ClusterView& view) 
     const auto own = std::ranges::find(copies, self, &placement::Copy::node);
     return !shard.placed.slots.Empty() &&
            std::ranges::count_if(copies, is_complete) < report.policy.copies &&
-           (own != copies.end() ? !is_complete(*own) : *began_empty_);
+           (own != copies.end() ? !is_complete(*own) : is_needed);
   };
   if (std::ranges::any_of(report.shards, awaits_copy)) return true;
+  // A failed voter may keep its seat for the sake of its zone, so the wait for a vote has an end.
+  constexpr int kTimeoutsForVote = 4;
+  has_copies_since_ = has_copies_since_.value_or(now);
+  if (now - *has_copies_since_ >= kTimeoutsForVote * node.options().node_timeout) return false;
   const std::vector<NodeId>& voters = view.record()->voters;
   const auto running = static_cast<size_t>(std::ranges::count_if(voters, runs));
   return *began_empty_ && !std::ranges::contains(voters, self) && running < voters.size() &&
          running <= voters.size() / 2 + 1;
 }
 
-void Readiness::Tick(const Service& service, const ClusterView& view, bool ready, Instant now) {
-  if (awaited_ && ready) awaited_ = IsAwaited(service.Report(), view);
+void Readiness::Tick(const Service& service, const Node& node, bool ready, Instant now) {
+  const std::shared_ptr<const ClusterView> latest = node.view();
+  const ClusterView& view = *latest;
+  if (awaited_ && ready) awaited_ = IsAwaited(service.Report(), node, now);
   if (ready) ready_at_ = std::min(ready_at_, now);
   // Just after a restart, the sets may still name this node for what its last process had.
   if (now < ready_at_ + health::kGraceOfReadiness ||

@@ -24,14 +24,15 @@ namespace clusterkit {
 class Readiness {
  public:
   // `ready` is that of Service::Status.
-  void Tick(const Service& service, const ClusterView& view, bool ready, Instant now);
+  void Tick(const Service& service, const Node& node, bool ready, Instant now);
   bool IsBehind(const ServiceReport& report, const NodeId& self, Instant now) const;
 
  private:
-  bool IsAwaited(const ServiceReport& report, const ClusterView& view);
+  bool IsAwaited(const ServiceReport& report, const Node& node, Instant now);
 
   bool awaited_ = true;
   std::optional<bool> began_empty_;
+  std::optional<Instant> has_copies_since_;
   Instant ready_at_ = Instant::InfiniteFuture();  // For the first time.
   uint64_t version_ = 0;                          // Of the view that `left_at_` follows.
   // When each copy has left its in-sync set, or InfiniteFuture while the copy is in that set.

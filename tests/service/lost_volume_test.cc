@@ -23,6 +23,31 @@ TEST_CASE("a lost node's successor gets its copies soon, and is not ready withou
   CHECK(nodes.CheckHistories() == kFine);
 }
 
+TEST_CASE("a successor becomes ready although the lost node's zone keeps its vote") {
+  GreyNodes nodes(3);
+  nodes.cluster.Crash("n1");  // Its successor is in the zone of n0.
+  const Name heir = nodes.Grow();
+  REQUIRE(nodes.Within(absl::Minutes(2), [&] { return nodes.IsReady(heir); }));
+}
+
+TEST_CASE("a successor that restarts is still not ready while it lacks copies") {
+  GreyNodes nodes(3);
+  nodes.cluster.Crash("n1");
+  const Name heir = nodes.Grow();
+  const auto in_sync = [&] {
+    const placement::Copy own{nodes.cluster.IdOf(heir), placement::Copy::State::kInSync};
+    return std::ranges::count_if(nodes.service("n0").shards(), [&](const placement::Shard& shard) {
+      return std::ranges::contains(shard.copies, own);
+    });
+  };
+  REQUIRE(nodes.cluster.AdvanceUntil([&] { return in_sync() > 0; }, absl::Seconds(30)));
+  nodes.service("n0").PauseCluster(true);
+  nodes.Restart(heir);
+  nodes.cluster.Advance(absl::Seconds(20));
+  REQUIRE(in_sync() < std::ssize(nodes.service("n0").shards()));
+  CHECK_FALSE(nodes.IsReady(heir));
+}
+
 TEST_CASE("a new node is not ready while it lacks copies, and the others stay ready") {
   GreyNodes nodes(3);
   nodes.service("n0").PauseCluster(true);
