@@ -168,8 +168,7 @@ TEST_CASE("The log tells a failure with its cause, even if it ends between two s
   CHECK(f.Look().empty());
   f.Hear(3, Health::kFail, HealthChanged::Cause::kReports);
   f.Hear(3, Health::kOnline, HealthChanged::Cause::kAnswered);
-  CHECK(f.Look() == LogTexts{"WARNING The member n3 has failed: connections are refused, so the "
-                             "process has ended.",
+  CHECK(f.Look() == LogTexts{"WARNING The member n3 has failed: its port refuses connections.",
                              "INFO The member n3 is back."});
   f.Hear(3, Health::kPfail, HealthChanged::Cause::kSilence);
   f.Hear(3, Health::kFail, HealthChanged::Cause::kReports);

@@ -229,9 +229,9 @@ void Narrator::TellFailures() {
   for (const auto& [id, member] : scene_.members) {
     if (member.failed) failures_.push_back(id);
   }
-  constexpr std::array<const char*, 3> kCauses = {
-      ": connections are refused, so the process has ended", ": no answer has come in time",
-      ": the voters get no answer"};
+  constexpr std::array<const char*, 3> kCauses = {": its port refuses connections",
+                                                  ": no answer has come in time",
+                                                  ": the voters get no answer"};
   std::array<std::vector<std::string>, kCauses.size()> by_cause;
   for (const NodeId& id : failures_) {
     const auto known = told_->members.find(id);
