@@ -135,6 +135,28 @@ TEST_CASE("Only a node in memory with nothing but loopback addresses begins by i
   }
 }
 
+TEST_CASE("A cluster that was begun by mistake stops answering when it finds the elder one") {
+  NewNodes nodes;
+  nodes.Found();
+  BootstrapOrder order{.expect = 1};
+  for (const char* name : {"a", "b", "c"}) order.without.push_back(nodes.AddressOf(name));
+  nodes.Start({"d"});
+  nodes.cluster.Partition({{"a", "b", "c"}});
+  REQUIRE(nodes.Bootstrap("d", order) == absl::OkStatus());
+  const auto write = [&] {
+    Outcome result;
+    nodes.service("d").Write(SlotId{7}, kCount, Safety::kSafe,
+                             [&](const Outcome& outcome) { result = outcome; });
+    nodes.cluster.Advance(absl::Seconds(5));
+    return result.text;
+  };
+  REQUIRE(write() == "1");
+  nodes.cluster.Heal();
+  nodes.cluster.Advance(absl::Seconds(5));
+  CHECK(absl::StrContains(write(), "elder cluster"));
+  CHECK(sim::Operator::BackUp(nodes.tool.At("d")).value().contains(SlotId{7}));
+}
+
 TEST_CASE("An order that could not be carried out lapses") {
   NewNodes nodes;
   nodes.Start({"a", "b", "c"});

@@ -20,6 +20,8 @@
 namespace clusterkit {
 namespace {
 
+constexpr char kElderClusterAnswers[] =
+    "the seeds of this node also lead to an elder cluster: see clusterkit-ctl status";
 constexpr absl::Duration kBetweenMeasures = absl::Seconds(1);
 // Idle shards work only at every fifth tick, and all at the same one, so they share their frames.
 // Busy shards compare their copies no more often, because that reads from the store.
@@ -254,11 +256,20 @@ void HostedShards::Forward(Request&& request, const Route& route, Instant now) {
   replies_.Add(request.done, {Outcome::Kind::kElsewhere, "", route.primary.value_or(Endpoint())});
 }
 
+// Only one of two clusters may go on answering, or their clients would never see each other's
+// writes. The data of this one can still be backed up.
+bool HostedShards::KnowsElderCluster() const {
+  const RecordStatus* record = view_ != nullptr ? view_->record() : nullptr;
+  return record != nullptr && record->other_cluster && record->other_cluster->elder;
+}
+
 void HostedShards::Submit(Request&& request, Instant now) {
   const ServiceOptions& options = context_.options();
   const Route* route = RouteOf(request.slot);
   // A client may send a request before the last one was answered, and none overtakes another.
-  if (route != nullptr && !held_.Has(request.slot)) {
+  if (request.pieces == nullptr && KnowsElderCluster()) {
+    replies_.Add(request.done, {Outcome::Kind::kRefused, kElderClusterAnswers, {}});
+  } else if (route != nullptr && !held_.Has(request.slot)) {
     Forward(std::move(request), *route, now);
   } else if (held_.size() >= request.ShareOf(options.max_waiting) ||
              held_.bytes() + request.data.size() > request.ShareOf(options.max_waiting_bytes)) {

@@ -71,6 +71,7 @@ class HostedShards final : public DataPlane {
   void FindRoutes();
   void Report();
   const Route* RouteOf(SlotId slot) const;  // Null: requests have to wait.
+  bool KnowsElderCluster() const;
   void Forward(Request&& request, const Route& route, Instant now);
 
   void RetryHeld();
