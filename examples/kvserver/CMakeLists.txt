@@ -231,6 +231,8 @@ target_include_directories(kvserver_lib PUBLIC ${CMAKE_CURRENT_SOURCE_DIR}/..)
 target_compile_features(kvserver_lib PUBLIC cxx_std_20)
 # So many small files take most of the time for what they include.
 set_target_properties(kvserver_lib PROPERTIES UNITY_BUILD ON UNITY_BUILD_BATCH_SIZE 8)
+# In a batch g++ inlines this file's operator delete, and then takes its free() for a mismatch.
+set_source_files_properties(data/memory_use.cc PROPERTIES SKIP_UNITY_BUILD_INCLUSION ON)
 target_compile_options(kvserver_lib PRIVATE
   $<$<CXX_COMPILER_ID:GNU>:-Wno-subobject-linkage -Wno-maybe-uninitialized>)
 target_link_libraries(kvserver_lib PUBLIC
