@@ -69,12 +69,15 @@ TEST_CASE("a spare that has just died does not hold up two voters that leave") {
             .excuses.empty());
 }
 
-TEST_CASE("new pods that are cut off found a second group only as a majority of their name") {
-  const std::string steps = "\n+20s late-routes for=16s\n+20.1s scale replicas=";
-  CHECK(PlayPods("pods replicas=2" + steps + "4").excuses.empty());
-  CHECK(PlayPods("pods replicas=2" + steps + "5").excuses ==
-        Excuses{"a second group was unavoidable"});
-  CHECK(PlayPods("pods replicas=2 arbiter=on" + steps + "5").excuses.empty());
+TEST_CASE("new pods that are cut off found a second group only by an operator's mistake") {
+  const std::string steps = "\n+20s late-routes for=16s\n+20.1s scale replicas=5";
+  const std::string mistake = "\n+24s bootstrap newest";
+  for (const char* mode : {"automatic", "manual"}) {
+    const std::string pods = std::string("pods replicas=2 bootstrap=") + mode + steps;
+    CHECK(PlayPods(pods).excuses.empty());
+    CHECK(PlayPods(pods + mistake).excuses == Excuses{"a second group was unavoidable"});
+  }
+  CHECK(PlayPods("pods replicas=2 arbiter=on" + steps + mistake).excuses.empty());
 }
 
 }  // namespace

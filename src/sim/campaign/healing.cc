@@ -100,6 +100,32 @@ bool IsSealed(const Cluster& cluster, const Name& name) {
   return saved && saved->consensus && cluster.node(name).view()->record() == nullptr;
 }
 
+// A node that was given slots while it was alone has begun a cluster of its own, which the first
+// refuses to meet. The operator resets the nodes of the smaller cluster, as the refusal says.
+void ResetRivals(Cluster& cluster, const std::vector<Name>& awake) {
+  if (awake.empty()) return;
+  const auto size = [&](const Name& name) {
+    const auto view = cluster.node(name).view();
+    return std::pair(view->node_count(), view->slots().AssignedCount());
+  };
+  const auto largest = cluster.node(std::ranges::max(awake, {}, size)).view();
+  SlotSet owned;
+  for (const NodeView* owner : largest->slot_owners())
+    owned.Add(largest->slots().SlotsOf(owner->id));
+  for (const Name& name : awake) {
+    const auto view = cluster.node(name).view();
+    const auto is_shared = [&](const NodeView* owner) {
+      return std::ranges::contains(largest->nodes(), owner->shard, &NodeView::shard);
+    };
+    const auto contests = [&](const NodeView* owner) {
+      return owned.Intersects(view->slots().SlotsOf(owner->id));
+    };
+    if (std::ranges::any_of(view->slot_owners(), contests) &&
+        std::ranges::none_of(view->slot_owners(), is_shared))
+      (void)cluster.node(name).Reset(ResetMode::kSoft);
+  }
+}
+
 absl::Status Wrong(const Name& observer, const std::string& what) {
   return absl::FailedPreconditionError(absl::StrCat(observer, ": ", what));
 }
@@ -247,6 +273,7 @@ absl::Status CheckWhole(Cluster& cluster) {
 
 SlotSet Repair(Cluster& cluster, Workload& workload) {
   const std::vector<Name> awake = Awake(cluster);
+  ResetRivals(cluster, awake);
   std::set<NodeId> alive;
   for (const Name& name : awake) alive.insert(cluster.IdOf(name));
   for (const Name& name : awake) {
