@@ -139,6 +139,23 @@ class AppendLog(harness.ProcessTest):
         wait_until(lambda: "data missing" in server.log().rpartition("is starting")[2], 30,
                    "it distrusts the copy")
 
+    def test_a_lower_limit_for_strings_stops_neither_a_replay_nor_a_replica(self):
+        limit = ("--proto-max-bulk-len", "1mb")
+        primary = self.started("--repl-diskless-sync-delay", "0")
+        replica = self.started("--replicaof", f"{kvtools.HOST} {primary.port}", *limit)
+        wait_until(lambda: primary.call("WAIT", 1, 100) == 1, 30, "it follows")
+        writes = (("SETRANGE", "a", 1 << 20, "x"), ("APPEND", "a", "x"),
+                  ("SETBIT", "b", 8 << 20, 1), ("BITFIELD", "c", "SET", "u8", 8 << 20, 1))
+        for words in writes:
+            primary.call(*words)
+        wait_until(lambda: replica.call("DBSIZE") == 3, 30, "it has the writes")
+        self.assertEqual(primary.info("stats")["sync_full"], "1")
+        primary.arguments += limit
+        self.assert_survives_a_crash(primary)
+        for words in writes:
+            with self.assertRaisesRegex(RespError, "maximum allowed size|out of range"):
+                primary.call(*words)
+
 
 if __name__ == "__main__":
     harness.main()

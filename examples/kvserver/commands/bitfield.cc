@@ -61,7 +61,7 @@ bool OffsetArg(CommandContext& context, std::string_view arg, Field* field) {
   int64_t offset = 0;
   if (ParseInt(arg.substr(counted ? 1 : 0), &offset) && offset >= 0 &&
       !__builtin_mul_overflow(offset, counted ? field->bits : 1, &offset) &&
-      offset / 8 < context.config().proto_max_bulk_len) {
+      offset / 8 < LongestString(context)) {
     field->offset = static_cast<uint64_t>(offset);
     return true;
   }

@@ -16,8 +16,7 @@ constexpr int64_t kByteBits = 8;
 
 bool BitOffsetArg(CommandContext& context, std::string_view arg, uint64_t* offset) {
   int64_t value = 0;
-  if (ParseInt(arg, &value) && value >= 0 &&
-      value / kByteBits < context.config().proto_max_bulk_len) {
+  if (ParseInt(arg, &value) && value >= 0 && value / kByteBits < LongestString(context)) {
     *offset = static_cast<uint64_t>(value);
     return true;
   }

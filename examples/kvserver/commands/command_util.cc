@@ -1,5 +1,8 @@
 #include "kvserver/commands/command_util.h"
 
+#include <unistd.h>
+
+#include <algorithm>
 #include <cmath>
 #include <limits>
 #include <string>
@@ -134,6 +137,14 @@ bool SecondsArg(CommandContext& context, std::string_view arg, int64_t* timeout_
   }
   *timeout_ms = static_cast<int64_t>(milliseconds);
   return true;
+}
+
+// A write from the log or from a primary was accepted under the limit of its time and place.
+int64_t LongestString(const CommandContext& context) {
+  const int64_t limit = context.config().proto_max_bulk_len;
+  if (context.client.kind != ClientKind::kPrimary) return limit;
+  static const int64_t memory_bytes = int64_t{sysconf(_SC_PHYS_PAGES)} * sysconf(_SC_PAGESIZE);
+  return std::max(limit, memory_bytes);
 }
 
 bool IsValidName(std::string_view name) {

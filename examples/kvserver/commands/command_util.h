@@ -39,6 +39,8 @@ struct PopRequest {
 };
 bool ParsePopRequest(CommandContext& context, size_t from, std::string_view first_word,
                      std::string_view last_word, PopRequest* request);
+// The most bytes that the command may make a string have.
+int64_t LongestString(const CommandContext& context);
 // Names are shown in lists, one per line and separated by blanks, so they must not contain any.
 bool IsValidName(std::string_view name);
 

@@ -226,7 +226,7 @@ void MSetNx(CommandContext& context) {
 }
 
 bool CheckLength(CommandContext& context, uint64_t length) {
-  if (length <= static_cast<uint64_t>(context.config().proto_max_bulk_len)) return true;
+  if (length <= static_cast<uint64_t>(LongestString(context))) return true;
   context.reply.Error("ERR string exceeds maximum allowed size (proto-max-bulk-len)");
   return false;
 }
