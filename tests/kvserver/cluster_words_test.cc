@@ -319,12 +319,12 @@ TEST_CASE("cluster directives become options that are valid") {
   CHECK(OptionsFor(config).Validate().ok());
 }
 
-TEST_CASE("a ping interval is one within its bounds, and its usual value is none") {
+TEST_CASE("a ping interval is one within its bounds, and zero is none") {
   Config config;
-  config.cluster_node_timeout = 2000;
+  config.cluster_node_timeout = 4000;
   CHECK_FALSE(OptionsFor(config).ping_interval.has_value());
   for (const auto& [value, expected] :
-       {std::pair{0, 1}, std::pair{300, 300}, std::pair{5000, 1000}}) {
+       {std::pair{1, 1}, std::pair{300, 300}, std::pair{1000, 1000}, std::pair{5000, 2000}}) {
     config.cluster_ping_interval = value;
     CHECK(OptionsFor(config).ping_interval == absl::Milliseconds(expected));
     CHECK(OptionsFor(config).Validate().ok());

@@ -184,6 +184,20 @@ class Reshard(Case):
         self.assertEqual(missing_keys(nodes.running(), load.keys()), [])
 
 
+class Options(Case):
+    def test_a_ping_interval_of_one_second_takes_effect(self):
+        rare = ("--cluster-node-timeout", "600000", "--safe-writes", "no")
+        eager = self.node(*rare, "--cluster-ping-interval", "1000")
+        others = [self.node(*rare) for _ in range(5)]
+        for other in others:
+            other.call("CLUSTER", "MEET", HOST, eager.port)
+
+        def pings(server: Server) -> int:
+            return int(server.cluster_info().get("cluster_stats_messages_ping_sent", 0))
+        wait_until(lambda: pings(eager) > max(map(pings, others)) + 20, 40,
+                   "it pings each peer every second, while the others ping one")
+
+
 class Strangers(Case):
     def test_a_meet_does_not_merge_two_clusters(self):
         for modes in (("auto", "auto"), ("no", "no"), ("auto", "no")):

@@ -8,8 +8,6 @@
 namespace kv {
 namespace {
 
-const int64_t kUsualPingIntervalMs = Config().cluster_ping_interval;
-
 bool IsWildcard(const std::string& address) {
   return address.empty() || address == "*" || address == "::*" || address == "0.0.0.0" ||
          address == "::";
@@ -44,8 +42,7 @@ clusterkit::Options OptionsFor(const Config& config) {
                            : BusPort(config)};
   options.details = {config.cluster_announce_hostname, config.cluster_announce_human_nodename, {}};
   options.node_timeout = absl::Milliseconds(std::max<int64_t>(config.cluster_node_timeout, 1));
-  // The usual value of Redis paces something else, and is not worth a ping a second to everybody.
-  if (config.cluster_ping_interval != kUsualPingIntervalMs) {
+  if (config.cluster_ping_interval > 0) {
     options.ping_interval =
         std::clamp(absl::Milliseconds(config.cluster_ping_interval), absl::Milliseconds(1),
                    std::max(options.PingInterval(), absl::Milliseconds(1)));

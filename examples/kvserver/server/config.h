@@ -119,7 +119,7 @@ struct Config {
   int64_t cluster_blacklist_ttl = 60;              // seconds until a forgotten node may come back
   bool cluster_allow_pubsubshard_when_down = true;
   int64_t cluster_announce_tls_port = 0;
-  int64_t cluster_ping_interval = 1000;  // milliseconds
+  int64_t cluster_ping_interval = 0;  // milliseconds; 0: half of cluster-node-timeout
   int64_t cluster_link_sendbuf_limit = 0;
 
   // TLS. Files are PEM.
