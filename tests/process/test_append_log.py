@@ -156,6 +156,24 @@ class AppendLog(harness.ProcessTest):
             with self.assertRaisesRegex(RespError, "maximum allowed size|out of range"):
                 primary.call(*words)
 
+    def test_the_log_is_not_switched_off_while_it_loads(self):
+        server = self.started()
+        with server.connect(60) as connection:
+            connection.pipeline([("SET", f"key:{n}", "x" * 40) for n in range(300_000)], 10_000)
+        server.kill()
+        server.start(wait=0)
+
+        def refused() -> bool:
+            with server.connect(60) as connection:
+                replies = connection.pipeline([("CONFIG", "SET", "appendonly", "no"), ("PING",)])
+            self.assertRegex(str(replies[1]), "LOADING")
+            self.assertRegex(str(replies[0]), "while the data is loading")
+            return True
+        wait_until(refused, 30, "it answers", pause=0.001)
+        server.wait_ready(60)
+        self.assert_survives_a_crash(server)
+        self.assertEqual(server.call("DBSIZE"), 300_000)
+
 
 if __name__ == "__main__":
     harness.main()

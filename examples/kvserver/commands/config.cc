@@ -7,6 +7,7 @@
 #include "kvserver/commands/command_util.h"
 #include "kvserver/data/text.h"
 #include "kvserver/server/log.h"
+#include "kvserver/server/persistence.h"
 
 namespace kv {
 namespace {
@@ -73,6 +74,13 @@ void ConfigSet(CommandContext& context) {
     }
     if (!warning.empty()) warnings.push_back(warning);
     if (words[0].starts_with("tls-")) tls = args[i];
+  }
+  if (Persistence* persistence = context.executor.persistence()) {
+    const absl::Status status = persistence->PrepareFor(changed);
+    const bool of_log = changed.appendonly != context.config().appendonly;
+    if (!status.ok()) {
+      return ReplySetFailed(context, of_log ? "appendonly" : "save", std::string(status.message()));
+    }
   }
   // Also if the names are the same: the files may have changed.
   if (const absl::Status status = tls.empty() ? absl::OkStatus()

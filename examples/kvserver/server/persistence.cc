@@ -79,6 +79,15 @@ absl::Status Persistence::Load(absl::FunctionRef<void()> meanwhile) {
   return absl::OkStatus();
 }
 
+absl::Status Persistence::PrepareFor(const Config& next) {
+  const Config& config = server_.config();
+  if (next.appendonly != config.appendonly && server_.executor().loading()) {
+    return absl::FailedPreconditionError(
+        "appendonly can't change while the data is loading. Try again when it has loaded.");
+  }
+  return absl::OkStatus();
+}
+
 // --- Saving ---
 
 absl::StatusOr<RdbHead> Persistence::Head() const {

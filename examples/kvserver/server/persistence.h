@@ -41,6 +41,9 @@ class Persistence {
   const std::optional<RdbHead>& loaded() const { return loaded_; }
   const std::string& loaded_path() const { return loaded_path_; }
 
+  // Call it before CONFIG SET makes `next` the configuration. An error says why it must not.
+  absl::Status PrepareFor(const Config& next);
+
   AppendLog& log() { return log_; }
   const AppendLog& log() const { return log_; }
 
