@@ -66,11 +66,27 @@ class Files(Case):
         self.assertEqual((low.directory / "dump.rdb.kept-1").read_bytes(), backup.read_bytes())
 
     def test_a_second_server_may_not_share_a_snapshot(self):
-        first = self.started()
-        second = self.server(name=first.directory.name)
+        first = self.started("--save", "60 1")
+        second = self.server("--save", "60 1", name=first.directory.name)
         self.assert_refused(self.run_to_end(*second.arguments), "its own dir or dbfilename")
         second.arguments += ["--dbfilename", "second.rdb"]
         second.start()
+
+    def test_servers_without_save_points_share_a_directory_and_only_one_saves(self):
+        first = self.started()
+        second = self.server(name=first.directory.name)
+        second.start()
+        first.call("SAVE")
+        saved = (first.directory / "dump.rdb").read_bytes()
+        second.kill()
+        second.start()
+        second.call("SET", "key", 1)
+        for words in (("SAVE",), ("BGSAVE",), ("CONFIG", "SET", "save", "60 1")):
+            with self.assertRaisesRegex(harness.RespError, "its own dir or dbfilename"):
+                second.call(*words)
+        self.assertEqual((first.directory / "dump.rdb").read_bytes(), saved)
+        first.kill()
+        self.assertEqual(second.call("SAVE"), "OK")
 
     def test_a_primary_does_not_start_from_the_snapshot_of_another_shard(self):
         low, high = self.two_primaries()

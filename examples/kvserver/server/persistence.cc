@@ -38,12 +38,26 @@ Persistence::Persistence(Server& server)
 
 std::string Persistence::path() const { return server_.config().dbfilename; }
 
+// Servers that write no snapshot may share its name, so a server takes it only when it needs it.
+absl::Status Persistence::Lock() {
+  if (lock_.is_open()) return absl::OkStatus();
+  absl::StatusOr<OpenFile> lock = LockName(path(), "dbfilename");
+  if (lock.ok()) lock_ = *std::move(lock);
+  return lock.status();
+}
+
+absl::Status Persistence::LockToSave() {
+  const absl::Status status = Lock();
+  if (status.ok()) return status;
+  Log(LogLevel::kWarning, absl::StrCat("Error saving the DB: ", status.message()));
+  return absl::UnavailableError(absl::StrCat("ERR ", status.message()));
+}
+
 // --- Loading ---
 
 absl::Status Persistence::Load(absl::FunctionRef<void()> meanwhile) {
-  absl::StatusOr<OpenFile> lock = LockName(path(), "dbfilename");
-  if (!lock.ok()) return lock.status();
-  lock_ = *std::move(lock);
+  if (absl::Status status = wanted_at_exit() ? Lock() : absl::OkStatus(); !status.ok())
+    return status;
   RemoveAbandonedRdbFiles(path());
   own_file_ = StampOfFile(path());
   const absl::StatusOr<std::string> base = log_.FindBase();
@@ -85,7 +99,7 @@ absl::Status Persistence::PrepareFor(const Config& next) {
     return absl::FailedPreconditionError(
         "appendonly can't change while the data is loading. Try again when it has loaded.");
   }
-  return absl::OkStatus();
+  return config.save.empty() && !next.save.empty() ? Lock() : absl::OkStatus();
 }
 
 // --- Saving ---
@@ -108,6 +122,7 @@ absl::Status Persistence::Save() {
     return absl::FailedPreconditionError("ERR Background save already in progress");
   absl::StatusOr<RdbHead> head = Head();
   if (!head.ok()) return head.status();
+  if (absl::Status status = LockToSave(); !status.ok()) return status;
   const absl::Status status = writer_.Write(path(), *head);
   own_file_ = StampOfFile(path());
   last_ok_ = status.ok();
@@ -137,7 +152,7 @@ void Persistence::SetAside() {
   const bool disk_was_ok = last_ok_;
   StopBackground();
   last_ok_ = disk_was_ok;
-  if (!own_file_.has_value() || StampOfFile(path()) != own_file_) return;
+  if (!own_file_.has_value() || StampOfFile(path()) != own_file_ || !Lock().ok()) return;
   const std::string former = path() + ".former";
   if (std::rename(path().c_str(), former.c_str()) != 0) return;
   own_file_.reset();
@@ -155,6 +170,7 @@ absl::Status Persistence::StartInBackground(bool* scheduled) {
     return absl::FailedPreconditionError("ERR Background save already in progress");
   absl::StatusOr<RdbHead> head = Head();
   if (!head.ok()) return head.status();
+  if (absl::Status status = LockToSave(); !status.ok()) return status;
   // A replica's copy is being taken, or a transaction is in its middle.
   scheduled_ = server_.keyspace().snapshot_active() || server_.executor().in_transaction();
   *scheduled = scheduled_;

@@ -75,6 +75,8 @@ class Persistence {
 
  private:
   std::string path() const;
+  absl::Status Lock();
+  absl::Status LockToSave();
   void Begin(const RdbHead& head);
   void End(const absl::Status& status);
   void NoteSaved(uint64_t changes);
