@@ -174,6 +174,22 @@ class AppendLog(harness.ProcessTest):
         self.assert_survives_a_crash(server)
         self.assertEqual(server.call("DBSIZE"), 300_000)
 
+    def test_a_server_without_a_log_leaves_that_of_its_neighbour_alone(self):
+        owner = self.started()
+        owner.call("SET", "key", 1)
+        for name in ("dump.rdb", "second.rdb"):
+            neighbour = self.server("--dbfilename", name, name=owner.directory.name)
+            neighbour.start()
+        owner.kill()
+        neighbour.kill()
+        neighbour.start()
+        self.assertEqual(neighbour.call("DBSIZE"), 0)
+        with self.assertRaisesRegex(RespError, "its own dir or appendfilename"):
+            neighbour.call("CONFIG", "SET", "appendonly", "yes")
+        neighbour.call("CONFIG", "SET", "appendonly", "no")
+        owner.start()
+        self.assertEqual(owner.call("GET", "key"), b"1")
+
 
 if __name__ == "__main__":
     harness.main()

@@ -127,7 +127,25 @@ absl::Status AppendLog::Lock() {
   absl::StatusOr<OpenFile> lock = LockName(Stem(), "appendfilename");
   if (!lock.ok()) return lock.status();
   lock_ = *std::move(lock);
+  // A full disk must not stop the start. A log without a name may be anybody's.
+  WriteDurably(Stem() + ".lock", server_.config().dbfilename).IgnoreError();
   return SyncDirectoryOf(directory);
+}
+
+// The lock file holds the `dbfilename` of the log's last writer, which tells it while it is down.
+bool AppendLog::IsOfAnotherServer() const {
+  std::string writer;
+  std::getline(std::ifstream(Stem() + ".lock"), writer, '\0');
+  return (!writer.empty() && writer != server_.config().dbfilename) ||
+         absl::IsFailedPrecondition(LockName(Stem(), "appendfilename").status());
+}
+
+absl::Status AppendLog::Claim() {
+  if (Files("rdb").empty() && Files("log").empty()) return Lock();
+  return absl::FailedPreconditionError(
+      absl::StrCat("The log ", Stem(),
+                   ".* is not this server's, and would be overwritten. Give each server its own "
+                   "dir or appendfilename, or move those files away if no server uses them."));
 }
 
 absl::Status AppendLog::OpenPart(uint64_t part) {
@@ -167,11 +185,17 @@ absl::StatusOr<std::string> AppendLog::FindBase() {
                                             "the others away to do without their data."));
   }
   if (bases.empty()) return std::string();
+  if (!wanted && IsOfAnotherServer()) {
+    Log(LogLevel::kNotice,
+        absl::StrCat("The log ", Stem(), ".* is another server's, and is not loaded."));
+    return std::string();
+  }
   if (!wanted) {
     return absl::FailedPreconditionError(
         absl::StrCat("appendonly is no, but the log ", Stem(),
                      ".* may have writes that the snapshot lacks. Start with appendonly yes, and "
-                     "run SAVE and CONFIG SET appendonly no; or move those files away."));
+                     "run SAVE and CONFIG SET appendonly no; or move those files away. If they are "
+                     "another server's, give this one its own dir or dbfilename instead."));
   }
   part_ = bases.rbegin()->first;
   base_size_ = static_cast<uint64_t>(StampOrNone(bases.rbegin()->second).size);

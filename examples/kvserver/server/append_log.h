@@ -41,7 +41,7 @@ class AppendLog {
 
   // --- At the start ---
   // Returns the path of the latest base, or nothing if there is no log. FailedPrecondition: another
-  // server uses the log, or `appendonly` is off although there is a log.
+  // server uses the log, or `appendonly` is off although there is a log that may be this server's.
   absl::StatusOr<std::string> FindBase();
   // Applies the records to that base, whose head is `head`, and updates `head`. Cuts off a torn
   // last record.
@@ -52,6 +52,8 @@ class AppendLog {
   void Start(std::function<uint64_t()> copy) { copy_ = std::move(copy); }
 
   // --- While the server runs ---
+  // Call it before `appendonly` is switched on. FailedPrecondition: a log has that name already.
+  absl::Status Claim();
   void Append(Args args);
   bool has_news() const { return record_.size() > kLogRecordHeadBytes; }
   // Writes what was appended, as durably as `appendfsync` says. Call it between commands, before
@@ -79,6 +81,7 @@ class AppendLog {
   // By part. `kind` is "rdb" or "log".
   std::map<uint64_t, std::string> Files(std::string_view kind) const;
   absl::Status Lock();
+  bool IsOfAnotherServer() const;
   absl::Status ReplayPart(const std::string& path, bool last, RdbHead& head, Progress progress);
   absl::Status OpenPart(uint64_t part);
   absl::Status WriteBase(const RdbHead& head);

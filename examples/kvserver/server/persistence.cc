@@ -99,6 +99,9 @@ absl::Status Persistence::PrepareFor(const Config& next) {
     return absl::FailedPreconditionError(
         "appendonly can't change while the data is loading. Try again when it has loaded.");
   }
+  if (next.appendonly && !config.appendonly) {
+    if (absl::Status status = log_.Claim(); !status.ok()) return status;
+  }
   return config.save.empty() && !next.save.empty() ? Lock() : absl::OkStatus();
 }
 
