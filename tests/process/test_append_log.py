@@ -190,6 +190,20 @@ class AppendLog(harness.ProcessTest):
         owner.start()
         self.assertEqual(owner.call("GET", "key"), b"1")
 
+    def test_a_log_that_the_shard_did_not_write_is_kept_whole(self):
+        server = self.started()
+        server.call("SET", "key", 1)
+        server.kill()
+        server.arguments += ["--cluster-enabled", "yes"]
+        server.start()
+        wait_until(lambda: server.info("persistence")["aof_rewrites"] == "1", 30, "a new log")
+        reader = self.server("--appendonly", "yes")
+        (reader.directory / "appendonlydir").mkdir()
+        for kept in server.directory.glob("appendonlydir/*.kept-1"):
+            shutil.copy(kept, reader.directory / "appendonlydir" / kept.stem)
+        reader.start()
+        self.assertEqual(reader.call("GET", "key"), b"1")
+
 
 if __name__ == "__main__":
     harness.main()

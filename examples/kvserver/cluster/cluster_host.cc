@@ -93,7 +93,7 @@ absl::StatusOr<std::unique_ptr<ClusterHost>> ClusterHost::Start(Server& server) 
   if (!status.ok()) return status;
   const std::optional<RdbHead>& loaded = server.persistence().loaded();
   if (loaded.has_value() && !host->OwnSnapshot()) {
-    status = SettleForeignSnapshot(server.persistence().loaded_path(), *loaded,
+    status = SettleForeignSnapshot(server.persistence().loaded_paths(), *loaded,
                                    *host->node_->view(), server.keyspace());
     if (!status.ok()) return status;
   }

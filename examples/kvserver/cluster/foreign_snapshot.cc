@@ -3,9 +3,12 @@
 #include <algorithm>
 #include <cstddef>
 #include <cstdint>
+#include <string>
+#include <vector>
 
 #include "absl/status/statusor.h"
 #include "absl/strings/str_cat.h"
+#include "absl/strings/str_join.h"
 #include "kvserver/server/files_found.h"
 #include "kvserver/server/log.h"
 
@@ -30,16 +33,16 @@ bool IsShardOfThisCluster(const std::string& shard_id, const clusterkit::Cluster
 
 }  // namespace
 
-absl::Status SettleForeignSnapshot(const std::string& path, const RdbHead& head,
+absl::Status SettleForeignSnapshot(const std::vector<std::string>& paths, const RdbHead& head,
                                    const clusterkit::ClusterView& view, Keyspace& keyspace) {
   const size_t keys = keyspace.size();
+  const std::string path = absl::StrJoin(paths, " with ");
   if (view.self().slot_count > 0 && head.shard_id != view.self().shard.ToHex() &&
       IsShardOfThisCluster(head.shard_id, view)) {
     return absl::FailedPreconditionError(absl::StrCat(
         path,
         " is of another shard of this cluster, so this primary would serve its slots without "
-        "their keys. Put this shard's snapshot in its place, or move the file away to start "
-        "without data."));
+        "their keys. Put this shard's data in its place, or move it away to start without data."));
   }
   if (keys == 0) return absl::OkStatus();
   const bool serves = view.self().slot_count > 0 || view.nodes().size() == 1;
@@ -49,22 +52,26 @@ absl::Status SettleForeignSnapshot(const std::string& path, const RdbHead& head,
     return absl::FailedPreconditionError(absl::StrCat(
         path, " is of another cluster, and ", strays, " of its ", keys,
         " keys are in slots of other nodes. Give each primary the backup of its own slots, or move "
-        "the file away to start without it."));
+        "this data away to start without it."));
   }
-  const absl::StatusOr<std::string> kept = KeepFile(path);
-  if (!kept.ok()) return kept.status();
+  std::string kept;
+  for (const std::string& file : paths) {
+    const absl::StatusOr<std::string> name = KeepFile(file);
+    if (!name.ok()) return name.status();
+    absl::StrAppend(&kept, kept.empty() ? "" : " with ", *name);
+  }
   if (backup || head.shard_id.empty()) {
     Log(LogLevel::kWarning,
         absl::StrCat("The snapshot was not written by this shard. Its ", keys,
                      " keys are used unless another node of the shard has a copy, even an empty "
                      "one: for a restore, stop the replicas and remove their snapshots. The file "
                      "is kept as ",
-                     *kept, "."));
+                     kept, "."));
   } else {
     Log(LogLevel::kWarning,
         absl::StrCat("The snapshot is of another shard than this node's, and is not used. The "
                      "file is kept as ",
-                     *kept, "."));
+                     kept, "."));
     keyspace.Clear();
   }
   return absl::OkStatus();

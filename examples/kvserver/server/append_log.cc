@@ -116,6 +116,14 @@ std::map<uint64_t, std::string> AppendLog::Files(std::string_view kind) const {
   return files;
 }
 
+std::vector<std::string> AppendLog::Paths() const {
+  std::vector<std::string> paths;
+  for (const std::string_view kind : {"rdb", "log"}) {
+    for (const auto& [part, path] : Files(kind)) paths.push_back(path);
+  }
+  return paths;
+}
+
 absl::Status AppendLog::Lock() {
   if (lock_.is_open()) return absl::OkStatus();
   const std::string directory = std::filesystem::path(Stem()).parent_path();
@@ -141,7 +149,7 @@ bool AppendLog::IsOfAnotherServer() const {
 }
 
 absl::Status AppendLog::Claim() {
-  if (Files("rdb").empty() && Files("log").empty()) return Lock();
+  if (Paths().empty()) return Lock();
   return absl::FailedPreconditionError(
       absl::StrCat("The log ", Stem(),
                    ".* is not this server's, and would be overwritten. Give each server its own "

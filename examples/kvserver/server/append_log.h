@@ -48,6 +48,8 @@ class AppendLog {
   absl::Status Replay(RdbHead& head, Progress progress);
   // The copy number of the replayed data. Zero: writes that were confirmed may be missing.
   uint64_t kept_copy() const { return kept_copy_; }
+  // The paths of the base and the records.
+  std::vector<std::string> Paths() const;
   // `copy` tells the present copy number. Nothing is written while it is null.
   void Start(std::function<uint64_t()> copy) { copy_ = std::move(copy); }
 

@@ -62,24 +62,24 @@ absl::Status Persistence::Load(absl::FunctionRef<void()> meanwhile) {
   own_file_ = StampOfFile(path());
   const absl::StatusOr<std::string> base = log_.FindBase();
   if (!base.ok()) return base.status();
-  loaded_path_ = base->empty() ? path() : *base;
+  const std::string file = base->empty() ? path() : *base;
   const int64_t began_ms = NowMs();
   int64_t told_ms = began_ms;
   const auto progress = [&](size_t read, size_t all) {
     if (all > kQuickToLoad) meanwhile();
     if (NowMs() - told_ms < kReportIntervalMs) return;
     told_ms = NowMs();
-    Log(LogLevel::kNotice, absl::StrCat("Loading ", loaded_path_, ": ", read / (all / 100 + 1),
-                                        " %, ", server_.keyspace().size(), " keys"));
+    Log(LogLevel::kNotice, absl::StrCat("Loading ", file, ": ", read / (all / 100 + 1), " %, ",
+                                        server_.keyspace().size(), " keys"));
   };
-  absl::StatusOr<RdbContents> contents = LoadRdbFile(loaded_path_, server_.keyspace(), progress);
+  absl::StatusOr<RdbContents> contents = LoadRdbFile(file, server_.keyspace(), progress);
   if (base->empty() && absl::IsNotFound(contents.status())) {
     return CheckNoAppendOnlyFile(server_.config(), 0);
   }
   if (!contents.ok()) {
     return absl::Status(contents.status().code(),
                         absl::StrCat("Fatal error loading the DB, check server logs. Exiting: ",
-                                     loaded_path_, " ", contents.status().message()));
+                                     file, " ", contents.status().message()));
   }
   absl::Status current = base->empty()
                              ? CheckNoAppendOnlyFile(server_.config(), contents->head.created_s)
@@ -87,6 +87,7 @@ absl::Status Persistence::Load(absl::FunctionRef<void()> meanwhile) {
   if (!current.ok()) return current;
   keys_loaded_ = server_.keyspace().size();
   loaded_ = std::move(contents->head);
+  loaded_paths_ = base->empty() ? std::vector{file} : log_.Paths();
   changes_at_save_ = server_.keyspace().changes();
   Log(LogLevel::kNotice, absl::StrCat("DB loaded from disk: ", keys_loaded_, " keys in ",
                                       static_cast<double>(NowMs() - began_ms) / 1000, " seconds"));

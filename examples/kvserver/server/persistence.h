@@ -6,6 +6,7 @@
 #include <memory>
 #include <optional>
 #include <string>
+#include <vector>
 
 #include "absl/functional/function_ref.h"
 #include "absl/status/status.h"
@@ -39,7 +40,8 @@ class Persistence {
   absl::Status Load(absl::FunctionRef<void()> meanwhile);
   // The head of the file that was loaded.
   const std::optional<RdbHead>& loaded() const { return loaded_; }
-  const std::string& loaded_path() const { return loaded_path_; }
+  // The snapshot, or all files of the log.
+  const std::vector<std::string>& loaded_paths() const { return loaded_paths_; }
 
   // Call it before CONFIG SET makes `next` the configuration. An error says why it must not.
   absl::Status PrepareFor(const Config& next);
@@ -86,7 +88,7 @@ class Persistence {
   Server& server_;
   OpenFile lock_;
   Source source_;
-  std::string loaded_path_;
+  std::vector<std::string> loaded_paths_;
   std::optional<RdbHead> loaded_;
   uint64_t keys_loaded_ = 0;
   std::optional<FileStamp> own_file_;  // as it was loaded, or last saved
