@@ -4,6 +4,7 @@ import pathlib
 import resource
 import shutil
 import signal
+from typing import Callable
 
 import harness
 import kvtools
@@ -203,6 +204,47 @@ class AppendLog(harness.ProcessTest):
             shutil.copy(kept, reader.directory / "appendonlydir" / kept.stem)
         reader.start()
         self.assertEqual(reader.call("GET", "key"), b"1")
+
+    def assert_an_old_log_is_refused(self, server: Server, write: Callable[[], None]) -> None:
+        log, away = server.directory / "appendonlydir", server.directory / "away"
+        server.stop(30)
+        log.rename(away)
+        server.arguments += ["--appendonly", "no"]
+        server.start()
+        write()
+        server.stop(30)
+        away.rename(log)
+        server.arguments += ["--appendonly", "yes"]
+        for _ in range(2):
+            self.assert_refused(self.run_to_end(*server.arguments), "is newer than the append-only")
+        log.rename(away)
+        server.start()
+        self.assertEqual(server.call("DBSIZE"), 2)
+
+    def test_an_old_log_does_not_win_over_a_newer_snapshot(self):
+        server = self.started("--save", "3600 1")
+        server.call("SET", "old", 1)
+        self.assert_an_old_log_is_refused(server, lambda: server.call("SET", "new", 1))
+        for _ in range(2):
+            server.call("INCR", "new")
+            self.assert_survives_a_crash(server)
+            server.call("SAVE")
+
+    def test_an_old_log_of_a_replica_does_not_pass_for_its_copy(self):
+        primary, replica = (
+            self.started("--cluster-enabled", "yes", "--cluster-node-timeout", "2000",
+                         "--safe-writes", "auto", "--save", "3600 1",
+                         "--repl-diskless-sync-delay", "0") for _ in range(2))
+        primary.call("CLUSTER", "ADDSLOTSRANGE", 0, 16383)
+        replica.call("CLUSTER", "MEET", kvtools.HOST, primary.port)
+        name = primary.text("CLUSTER", "MYID")
+        wait_until(lambda: replica.call("CLUSTER", "REPLICATE", name) == "OK", 30, "it follows")
+
+        def write(key: str, keys: int) -> None:
+            wait_until(lambda: primary.call("SET", key, 1) == "OK", 30, "it takes writes")
+            wait_until(lambda: replica.call("DBSIZE") == keys, 30, "the replica has the key")
+        write("old", 1)
+        self.assert_an_old_log_is_refused(replica, lambda: write("new", 2))
 
 
 if __name__ == "__main__":

@@ -4,6 +4,7 @@
 
 #include <algorithm>
 #include <future>
+#include <tuple>
 #include <utility>
 #include <variant>
 #include <vector>
@@ -42,6 +43,19 @@ constexpr std::chrono::milliseconds kBetweenLooks{10};
 
 // Beside the snapshot.
 std::string CopyFile(const Config& config) { return config.dbfilename + ".copy"; }
+
+// A replica stays in its stream over a restart. But a server that stops in order closes its log
+// after its last snapshot, so that log is not behind.
+absl::Status CheckLogIsCurrent(const Persistence& persistence, const Config& config) {
+  const std::optional<RdbHead>& saved = persistence.passed_over();
+  if (!saved.has_value()) return absl::OkStatus();
+  const RdbHead& logged = *persistence.loaded();
+  const bool behind =
+      saved->shard_id == logged.shard_id &&
+      std::tie(logged.history, logged.offset) < std::tie(saved->history, saved->offset) &&
+      HasCopyNumber(CopyFile(config), saved->stream_id, saved->offset);
+  return behind ? persistence.log().Outdated() : absl::OkStatus();
+}
 
 int64_t AliveIntervalMs(const Config& config) {
   return std::clamp<int64_t>(config.cluster_node_timeout / 4, 1, kMaxAliveIntervalMs);
@@ -87,8 +101,9 @@ absl::StatusOr<std::unique_ptr<ClusterHost>> ClusterHost::Start(Server& server) 
     return absl::InvalidArgumentError(
         "replicaof directive not allowed in cluster mode: use CLUSTER REPLICATE.");
   }
+  absl::Status status = CheckLogIsCurrent(server.persistence(), config);
+  if (!status.ok()) return status;
   std::unique_ptr<ClusterHost> host(new ClusterHost(server));
-  absl::Status status;
   host->thread_.Run([&] { status = host->StartNode(config); });
   if (!status.ok()) return status;
   const std::optional<RdbHead>& loaded = server.persistence().loaded();

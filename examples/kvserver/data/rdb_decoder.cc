@@ -305,6 +305,18 @@ absl::Status WithMappedFile(const std::string& path,
   return status.ok() ? read(file.view()) : status;
 }
 
+std::optional<RdbHead> HeadOfRdbFile(const std::string& path) {
+  constexpr size_t kLongestHead = 4096;
+  MappedFile file;
+  if (!file.Open(path).ok()) return std::nullopt;
+  Keyspace first_keys;
+  first_keys.set_expiry_mode(ExpiryMode::kIgnore);
+  RdbDecoder decoder(&first_keys);
+  decoder.Read(file.view().substr(0, kLongestHead)).IgnoreError();
+  if (!decoder.has_head()) return std::nullopt;
+  return decoder.contents().head;
+}
+
 absl::StatusOr<RdbContents> LoadRdbFile(const std::string& path, Keyspace& keyspace,
                                         absl::FunctionRef<void(size_t read, size_t all)> progress) {
   MappedFile file;

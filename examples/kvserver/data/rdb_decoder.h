@@ -80,6 +80,9 @@ absl::StatusOr<RdbContents> DecodeRdb(std::string_view file, Keyspace& keyspace,
 absl::Status WithMappedFile(const std::string& path,
                             absl::FunctionRef<absl::Status(std::string_view bytes)> read);
 
+// Reads no more than the head. Nothing if the file is missing, or has no sound head.
+std::optional<RdbHead> HeadOfRdbFile(const std::string& path);
+
 // DecodeRdb for the file of that path; NotFound if there is none.
 absl::StatusOr<RdbContents> LoadRdbFile(const std::string& path, Keyspace& keyspace,
                                         absl::FunctionRef<void(size_t read, size_t all)> progress);

@@ -174,6 +174,13 @@ absl::Status CheckCopyFormat(const std::string& path) {
   return absl::OkStatus();
 }
 
+bool HasCopyNumber(const std::string& path, std::string_view stream_id, uint64_t offset) {
+  uint64_t number = 0, kept_offset = 0;
+  std::string kept_stream;
+  return ReadCopyFile(path) >> number >> kept_stream >> kept_offset && kept_stream == stream_id &&
+         kept_offset == offset;
+}
+
 uint64_t TakeCopyNumber(const std::string& path, std::string_view stream_id, uint64_t offset) {
   uint64_t number = 0, kept_offset = 0;
   std::string kept_stream;

@@ -82,6 +82,8 @@ class SafeWrites {
 // it away: after a crash the snapshot is not complete any more.
 void KeepCopyNumber(const std::string& path, const DataState& data);
 uint64_t TakeCopyNumber(const std::string& path, std::string_view stream_id, uint64_t offset);
+// Whether that file is whole, and is about the data at this position. The file stays.
+bool HasCopyNumber(const std::string& path, std::string_view stream_id, uint64_t offset);
 // FailedPrecondition: a newer release wrote that file.
 absl::Status CheckCopyFormat(const std::string& path);
 

@@ -212,6 +212,7 @@ absl::StatusOr<std::string> AppendLog::FindBase() {
 
 absl::Status AppendLog::Replay(RdbHead& head, Progress progress) {
   RemovePartsBefore(part_);
+  streams_ = {head.stream_id};
   const std::map<uint64_t, std::string> parts = Files("log");
   const uint64_t last = parts.empty() ? part_ : parts.rbegin()->first;
   for (uint64_t part = part_; part <= last && !parts.empty(); ++part) {
@@ -234,6 +235,7 @@ absl::Status AppendLog::ReplayPart(const std::string& path, bool last, RdbHead& 
   const auto apply = [&](Args args) {
     if (args[0] != kIdentity) return server_.executor().ApplyFromPrimary(source, args);
     if (args.size() == kIdentityWords) kept_copy_ = TakeIdentity(args, inode, head);
+    streams_.insert(head.stream_id);
     return args.size() == kIdentityWords;
   };
   return WithMappedFile(path, [&](std::string_view bytes) {
@@ -252,6 +254,15 @@ absl::Status AppendLog::ReplayPart(const std::string& path, bool last, RdbHead& 
     if (truncate(path.c_str(), static_cast<off_t>(*sound)) == 0) return absl::OkStatus();
     return absl::ErrnoToStatus(errno, "can't be truncated");
   });
+}
+
+absl::Status AppendLog::Outdated() const {
+  const std::string& snapshot = server_.config().dbfilename;
+  return absl::FailedPreconditionError(
+      absl::StrCat(snapshot, " is newer than the append-only log ", Stem(),
+                   ".*, and may have writes that the log lacks. Move the log's files away to start "
+                   "from the snapshot, or move ",
+                   snapshot, " away to start from the log."));
 }
 
 // --- Writing ---

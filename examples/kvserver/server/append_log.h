@@ -8,6 +8,7 @@
 #include <functional>
 #include <future>
 #include <map>
+#include <set>
 #include <string>
 #include <string_view>
 #include <utility>
@@ -48,6 +49,10 @@ class AppendLog {
   absl::Status Replay(RdbHead& head, Progress progress);
   // The copy number of the replayed data. Zero: writes that were confirmed may be missing.
   uint64_t kept_copy() const { return kept_copy_; }
+  // Whether the replayed data has ever belonged to this replication stream, from its base on.
+  bool HasSeen(const std::string& stream_id) const { return streams_.contains(stream_id); }
+  // The error for a start at which the snapshot is known to be newer than the log.
+  absl::Status Outdated() const;
   // The paths of the base and the records.
   std::vector<std::string> Paths() const;
   // `copy` tells the present copy number. Nothing is written while it is null.
@@ -104,6 +109,7 @@ class AppendLog {
   std::string record_;                 // Room for a head, and the commands that were appended.
   std::vector<std::string> identity_;  // The last one in `file_`.
   uint64_t kept_copy_ = 0;
+  std::set<std::string> streams_;
   bool unsynced_ = false;
   std::future<absl::Status> syncing_;  // Uses `file_`.
   int64_t synced_ms_ = 0;

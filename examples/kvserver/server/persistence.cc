@@ -83,7 +83,7 @@ absl::Status Persistence::Load(absl::FunctionRef<void()> meanwhile) {
   }
   absl::Status current = base->empty()
                              ? CheckNoAppendOnlyFile(server_.config(), contents->head.created_s)
-                             : log_.Replay(contents->head, progress);
+                             : ReplayLog(file, contents->head, progress);
   if (!current.ok()) return current;
   keys_loaded_ = server_.keyspace().size();
   loaded_ = std::move(contents->head);
@@ -92,6 +92,24 @@ absl::Status Persistence::Load(absl::FunctionRef<void()> meanwhile) {
   Log(LogLevel::kNotice, absl::StrCat("DB loaded from disk: ", keys_loaded_, " keys in ",
                                       static_cast<double>(NowMs() - began_ms) / 1000, " seconds"));
   return absl::OkStatus();
+}
+
+// A primary begins a stream at each start. So a snapshot that is younger than the base, and of a
+// stream that the log has not seen, comes from a process that ran without this log.
+absl::Status Persistence::ReplayLog(const std::string& base, RdbHead& head,
+                                    AppendLog::Progress progress) {
+  const RdbHead first = head;
+  if (absl::Status status = log_.Replay(head, progress); !status.ok()) return status;
+  passed_over_ = HeadOfRdbFile(path());
+  if (!passed_over_.has_value() || log_.HasSeen(passed_over_->stream_id)) return absl::OkStatus();
+  // The times in the files are whole seconds, and those of the files change when they are copied.
+  const bool younger = passed_over_->created_s != first.created_s
+                           ? passed_over_->created_s > first.created_s
+                           : passed_over_->offset > first.offset &&
+                                 own_file_.value_or(FileStamp()).changed_ns >
+                                     StampOfFile(base).value_or(FileStamp()).changed_ns;
+  // If the name is locked, the snapshot is a neighbour's.
+  return younger && !absl::IsFailedPrecondition(Lock()) ? log_.Outdated() : absl::OkStatus();
 }
 
 absl::Status Persistence::PrepareFor(const Config& next) {
@@ -127,6 +145,7 @@ absl::Status Persistence::Save() {
   absl::StatusOr<RdbHead> head = Head();
   if (!head.ok()) return head.status();
   if (absl::Status status = LockToSave(); !status.ok()) return status;
+  log_.Flush();  // The log must know the stream of each snapshot: see ReplayLog.
   const absl::Status status = writer_.Write(path(), *head);
   own_file_ = StampOfFile(path());
   last_ok_ = status.ok();
@@ -185,6 +204,7 @@ absl::Status Persistence::StartInBackground(bool* scheduled) {
 void Persistence::Begin(const RdbHead& head) {
   Log(LogLevel::kNotice, "Background saving started");
   began_s_ = last_try_s_ = UnixSeconds();
+  log_.Flush();  // As in Save.
   changes_at_begin_ = server_.keyspace().changes();
   writer_.Begin(path(), head, [this](const absl::Status& status) { End(status); });
 }

@@ -43,6 +43,9 @@ class Persistence {
   // The snapshot, or all files of the log.
   const std::vector<std::string>& loaded_paths() const { return loaded_paths_; }
 
+  // The head of the snapshot, if the log was loaded in its place.
+  const std::optional<RdbHead>& passed_over() const { return passed_over_; }
+
   // Call it before CONFIG SET makes `next` the configuration. An error says why it must not.
   absl::Status PrepareFor(const Config& next);
 
@@ -79,6 +82,7 @@ class Persistence {
   std::string path() const;
   absl::Status Lock();
   absl::Status LockToSave();
+  absl::Status ReplayLog(const std::string& base, RdbHead& head, AppendLog::Progress progress);
   void Begin(const RdbHead& head);
   void End(const absl::Status& status);
   void NoteSaved(uint64_t changes);
@@ -90,6 +94,7 @@ class Persistence {
   Source source_;
   std::vector<std::string> loaded_paths_;
   std::optional<RdbHead> loaded_;
+  std::optional<RdbHead> passed_over_;
   uint64_t keys_loaded_ = 0;
   std::optional<FileStamp> own_file_;  // as it was loaded, or last saved
   int files_kept_ = 0;
