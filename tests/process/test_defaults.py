@@ -183,6 +183,23 @@ class Reshard(Case):
         wait_until(fixed, 200, "no slot is open")
         self.assertEqual(missing_keys(nodes.running(), load.keys()), [])
 
+    def test_the_target_does_not_close_a_slot_that_it_has_keys_of(self):
+        source, target, _ = self.default_cluster(3, 0).primaries()
+        slots = source.myself().slots
+        key = tag_in([slots[10]])
+        # The source serves this slot as it does all that it had opened ahead before a crash.
+        source.call("CLUSTER", "SETSLOT", slots[10], "MIGRATING", target.myself().id)
+        with target.connect(30) as tool:
+            for slot in slots[:4]:
+                tool.call("CLUSTER", "SETSLOT", slot, "IMPORTING", source.myself().id)
+            wait_until(lambda: target.call("ASKING") and target.call("SET", key, 1) == "OK", 30,
+                       "the target takes the key")
+        wait_until(lambda: self.marks([target]) <= 5, 30, "the unused slots are closed")
+        with self.assertRaisesRegex(RespError, "ASK"):
+            source.call("GET", key)
+        target.call("ASKING")
+        self.assertEqual(target.call("GET", key), b"1")
+
 
 class Options(Case):
     def test_a_ping_interval_of_one_second_takes_effect(self):

@@ -112,6 +112,7 @@ GateVerdict ClusterHost::Admit(const GateQuery& query, std::string* refusal) {
   if (route.readonly && view.awaits_copy() && replication_.link_up()) return HoldBriefly();
   if (!view.open_slots().HasNoMarks() && view.open_slots().Find(query.slot) != nullptr) {
     route.asking = query.asking();
+    if (route.asking && slot_run_.Closes(query.slot)) return HoldBriefly();
     route.migrates = (query.spec.flags & kMigrates) != 0;
     if (!query.waits && !slot_run_.IsAhead(query.slot))
       route.keys = PresenceOf(query, server_.keyspace(), slot_sender_);

@@ -165,7 +165,9 @@ void SlotRun::End() {
   const bool peer_closes = peer != nullptr && peer->linked && peer->slot_count > 0 &&
                            peer->health == clusterkit::Health::kOnline;
   std::exchange(ahead_, {}).ForEach([&](clusterkit::SlotId slot) {
-    if (exports() || (peer_closes && HasMark(slot))) unused.Add(slot);
+    // A source that has restarted sends clients here for all its open slots.
+    const bool empty = host_.server().keyspace().CountInSlot(slot) == 0;
+    if (exports() || (peer_closes && HasMark(slot) && empty)) unused.Add(slot);
   });
   closing_.Add(unused);
   ++ending_;

@@ -21,7 +21,8 @@ class ClusterHost;
 // slots in ascending order, both ends take these steps for many slots at a time:
 //
 // - They open the next slots ahead. The source serves such a slot as if it were closed, until the
-//   tool asks for it. What the tool does not ask for is closed again.
+//   tool asks for it. What the tool does not ask for is closed again, unless the target has keys
+//   of it.
 // - They put off the change of owner. Meanwhile the slot stays open, and its keys are found by ASK.
 //
 // If either end fails, its successor finds ordinary open slots. Data thread only.
@@ -52,6 +53,8 @@ class SlotRun {
   bool IsAhead(clusterkit::SlotId slot) const {
     return ahead_.Contains(slot) || closing_.Contains(slot);
   }
+  // Whether the slot is being closed, so that a target must take no key of it any more.
+  bool Closes(clusterkit::SlotId slot) const { return closing_.Contains(slot); }
   // Whether this node is about to own the slot. Its source may hear of that first, so a redirection
   // would send a client to and fro. Hastens the change.
   bool Awaits(clusterkit::SlotId slot);
