@@ -113,6 +113,28 @@ class Mode(Case):
         self.assertEqual(mode(replica), "off")
         self.assertNotIn("cluster_failures_survived", replica.cluster_info())
 
+    def test_a_new_node_with_a_slot_does_not_switch_safe_writes_on(self):
+        old = self.owner_of_all("--cluster-require-full-coverage", "no")
+        wait_until(lambda: "cluster_failures_survived" in old.cluster_info(), 30, "metadata")
+        for word in ("no", "auto"):
+            old.call("CONFIG", "SET", "safe-writes", word)
+        old.call("CLUSTER", "DELSLOTS", 0)
+        wait_until(lambda: 0 not in old.myself().slots, 30, "the slot is free")
+        new = self.node()
+        new.call("CLUSTER", "ADDSLOTS", 0)
+        new.call("CLUSTER", "MEET", HOST, old.port)
+        wait_until(lambda: old.sees(new.port).slots == [0], 30, "it has joined with its slot")
+        wait_write(new, LOW, "1")
+        self.assertEqual((mode(old), mode(new)), ("off", "off"))
+        self.assertNotIn("safe writes from now on", old.log())
+
+    def test_a_primary_that_lost_its_mode_takes_that_of_its_cluster(self):
+        primary = self.default_cluster(3, 0, "--appendonly", "yes").primaries()[0]
+        primary.kill()
+        (primary.directory / "nodes.conf.safe-writes").unlink()
+        primary.start()
+        wait_until(lambda: mode(primary) == "ready", 40, "it has safe writes again")
+
     def test_a_new_node_keeps_safe_writes_over_a_restart(self):
         server = self.node()
         server.call("CLUSTER", "ADDSLOTSRANGE", 0, 100)

@@ -15,11 +15,18 @@ namespace {
 
 // A peer tells its mode one round trip after the link to it is up.
 constexpr int64_t kModeHeardMs = 1000;
+// By then a new node, which begins with safe writes, has taken the mode of its cluster.
+constexpr int64_t kModeSettledMs = 5000;
 
 std::string ModeFile(const Config& config) { return config.cluster_config_file + ".safe-writes"; }
 
 bool IsInTouch(const clusterkit::NodeView& node) {
   return node.linked && node.health == clusterkit::Health::kOnline;
+}
+
+bool MostVotersHaveSafeWrites(const clusterkit::ClusterView& view) {
+  const auto has_them = [&](const clusterkit::NodeId& id) { return view.Find(id)->safe_writes; };
+  return std::ranges::count_if(view.voters(), has_them) >= view.Quorum();
 }
 
 }  // namespace
@@ -44,25 +51,39 @@ absl::Status ClusterMode::Store() {
 bool ClusterMode::Follow(const clusterkit::ClusterView& view, int64_t now_ms) {
   if (config_.safe_writes != SafeWritesMode::kAuto || config_.cluster_bus == ClusterBus::kRedis)
     return false;
-  bool some_with = false;
-  bool some_without = false;
+  // The slots of the other primaries, by their mode.
+  int with = 0;
+  int without = 0;
   for (const clusterkit::NodeView* owner : view.slot_owners()) {
     if (owner == &view.self() || !IsInTouch(*owner)) continue;
-    (owner->safe_writes ? some_with : some_without) = true;
+    (owner->safe_writes ? with : without) += owner->slot_count;
   }
-  bool safe = config_.cluster_has_safe_writes;
+  const clusterkit::NodeView& self = view.self();
   // A cluster that has begun with safe writes has metadata. There only an operator ends them for
-  // a primary.
+  // a primary whose shard has them.
   const bool has_metadata = view.record() != nullptr;
-  if (!safe) {
-    safe = has_metadata ? some_with : view.node_count() == 1 && view.self().slot_count == 0;
-  } else if (some_without && (!has_metadata || (!some_with && view.self().slot_count == 0))) {
+  bool changes = false;
+  int64_t wait_ms = 0;
+  if (config_.cluster_has_safe_writes) {
+    const bool lacks_them =
+        view.copies().state == clusterkit::ShardCopies::State::kOff && !view.data_missing();
+    const bool yields = self.slot_count == 0 ? with == 0 : lacks_them && without > with;
+    changes = without > 0 && (!has_metadata || yields);
+    wait_ms = kModeHeardMs;
+  } else if (has_metadata) {
+    changes = with > without;
+    if (with <= without + self.slot_count || !MostVotersHaveSafeWrites(view))
+      wait_ms = kModeSettledMs;
+  } else {
+    changes = view.node_count() == 1 && self.slot_count == 0;
+  }
+  if (changes && now_ms - outvoted_since_ms_.value_or(now_ms) < wait_ms) {
     outvoted_since_ms_ = outvoted_since_ms_.value_or(now_ms);
-    if (now_ms - *outvoted_since_ms_ < kModeHeardMs) return false;
-    safe = false;
+    return false;
   }
   outvoted_since_ms_.reset();
-  if (safe == config_.cluster_has_safe_writes) return false;
+  if (!changes) return false;
+  const bool safe = !config_.cluster_has_safe_writes;
   config_.cluster_has_safe_writes = safe;
   Log(LogLevel::kWarning, safe ? "This node has safe writes from now on."
                                : "This cluster runs without safe writes, so this node does too. "
