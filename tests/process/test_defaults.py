@@ -87,6 +87,31 @@ class Mode(Case):
         wait_write(empty, other, "new")
         self.assertEqual(saved.info("replication")["safe_writes_tainted"], "1")
 
+    def test_a_lost_shard_names_the_node_that_it_waits_for_and_the_way_out(self):
+        nodes = self.default_cluster(6, 1)
+        saved, other, _ = nodes.primaries()
+        (late,), (dead,) = nodes.replicas_of(saved), nodes.replicas_of(other)
+        keys = {primary: tag_in(primary.myself().slots) for primary in (saved, other)}
+        line = f"waits for node {dead.myself().id} at {HOST}:{dead.port}"
+        for primary, key in keys.items():
+            wait_write(primary, key, "saved")
+            primary.call("SAVE")
+        for server in nodes.servers:
+            server.signal(signal.SIGSTOP)
+        nodes.stop()
+        for server in nodes.servers:
+            if server not in (late, dead):
+                server.start()
+        wait_until(lambda: saved.sees(dead.port).health != "ok", 40, "the replica is missed")
+        late.start()
+        for primary in keys:
+            wait_until(lambda: line in primary.log(), 40, "it says for whom it waits")
+        self.assertIn("run CLUSTER OVERRULE-DATA-GUARD here", other.log())
+        other.call("CLUSTER", "OVERRULE-DATA-GUARD")
+        for primary, key in keys.items():
+            wait_until(lambda: primary.call("GET", key) == b"saved", 60, "the snapshot is served")
+        self.assertEqual(other.log().count(line), 1)
+
     def test_with_the_log_a_crash_of_all_nodes_loses_nothing(self):
         nodes = self.default_cluster(6, 1, "--appendonly", "yes")
         with Load(nodes.servers) as load:

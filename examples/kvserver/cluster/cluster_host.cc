@@ -341,7 +341,12 @@ void ClusterHost::FollowMode() {
   if (config.safe_writes == SafeWritesMode::kAuto && config.cluster_has_safe_writes &&
       view().data_missing() && NowMs() >= next_recovery_ms_) {
     next_recovery_ms_ = NowMs() + kBetweenRecoveriesMs;
-    Post(GoOnIfAllCopiesAreLost);
+    Post([this](Node& node) {
+      const std::string awaited = GoOnIfAllCopiesAreLost(node);
+      if (std::exchange(awaited_, awaited) != awaited && !awaited.empty()) {
+        Log(LogLevel::kWarning, awaited);
+      }
+    });
   }
 }
 

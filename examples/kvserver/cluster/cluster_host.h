@@ -174,6 +174,7 @@ class ClusterHost final : public CommandGate,
   std::unique_ptr<clusterkit::uv::Transport> transport_;
   std::unique_ptr<clusterkit::Node> node_;
   SlotJobs slot_jobs_;
+  std::string awaited_;  // What GoOnIfAllCopiesAreLost has said last.
 
   clusterkit::http::EventRing events_;
   std::atomic<int> told_ = 0;  // See Tell().

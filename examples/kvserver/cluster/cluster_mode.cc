@@ -5,7 +5,10 @@
 #include <algorithm>
 #include <cstdint>
 #include <string>
+#include <vector>
 
+#include "absl/strings/str_cat.h"
+#include "absl/strings/str_join.h"
 #include "kvserver/server/files_found.h"
 #include "kvserver/server/log.h"
 #include "kvserver/server/private_files.h"
@@ -22,6 +25,28 @@ std::string ModeFile(const Config& config) { return config.cluster_config_file +
 
 bool IsInTouch(const clusterkit::NodeView& node) {
   return node.linked && node.health == clusterkit::Health::kOnline;
+}
+
+constexpr const char* kWayOut =
+    " Start what is missing, or run CLUSTER OVERRULE-DATA-GUARD here to go on with this node's "
+    "data, which can lose writes.";
+
+std::vector<clusterkit::NodeId> AbsentFrom(const clusterkit::ClusterView& view,
+                                           const clusterkit::ShardId& shard) {
+  std::vector<clusterkit::NodeId> absent;
+  for (const auto& member : view.nodes()) {
+    if (member->shard == shard && !IsInTouch(*member)) absent.push_back(member->id);
+  }
+  return absent;
+}
+
+std::string NamesOf(const clusterkit::ClusterView& view,
+                    const std::vector<clusterkit::NodeId>& ids) {
+  return absl::StrJoin(ids, " and ", [&](std::string* text, const clusterkit::NodeId& id) {
+    absl::StrAppend(text, "node ", id.ToHex());
+    if (const clusterkit::NodeView* node = view.Find(id))
+      absl::StrAppend(text, " at ", node->client.host, ":", node->client.port);
+  });
 }
 
 bool MostVotersHaveSafeWrites(const clusterkit::ClusterView& view) {
@@ -91,26 +116,47 @@ bool ClusterMode::Follow(const clusterkit::ClusterView& view, int64_t now_ms) {
   return true;
 }
 
-void GoOnIfAllCopiesAreLost(clusterkit::Node& node) {
+std::string GoOnIfAllCopiesAreLost(clusterkit::Node& node) {
   using Shard = clusterkit::RecoveryPlan::Shard;
   const auto view = node.view();
   const absl::StatusOr<clusterkit::RecoveryPlan> plan = node.PlanRecovery();
-  if (!plan.ok() || !plan->lost_voters.empty()) return;
-  const auto is_back = [&](const Shard& shard) {
-    return view->PrimaryOf(shard.id) != nullptr &&
-           std::ranges::all_of(view->nodes(), [&](const auto& member) {
-             return member->shard != shard.id || IsInTouch(*member);
-           });
-  };
+  if (!plan.ok()) return {};
   const auto own = std::ranges::find(plan->shards, view->self().shard, &Shard::id);
-  if (own == plan->shards.end() || !is_back(*own)) return;
-  const auto has_old_copy = [&](const Shard& shard) { return is_back(shard) && !shard.all_data; };
+  if (own == plan->shards.end()) return {};
+  if (!plan->lost_voters.empty()) {
+    return absl::StrCat("This shard waits for a majority of the voters. Start ",
+                        NamesOf(*view, plan->lost_voters),
+                        ". If they are gone for good, run CLUSTER FORGET for one of them here, and "
+                        "then CLUSTER OVERRULE-DATA-GUARD, which can lose writes.");
+  }
+  if (const auto absent = AbsentFrom(*view, own->id); !absent.empty()) {
+    return absl::StrCat("This shard has no in-sync copy, and waits for ", NamesOf(*view, absent),
+                        ", whose data may be newer.", kWayOut);
+  }
   // Where no node has even an old copy, the primary goes on, because it may have loaded a backup.
-  if (!own->all_data && !std::ranges::all_of(plan->shards, has_old_copy)) return;
-  if (!(own->all_data ? node.OverruleDataGuard() : node.Recover(*plan)).ok()) return;
+  if (!own->all_data) {
+    // A recovery chooses among the old copies, and it covers all lost shards at once.
+    std::vector<clusterkit::NodeId> absent;
+    for (const Shard& shard : plan->shards) absent.append_range(AbsentFrom(*view, shard.id));
+    if (!absent.empty()) {
+      return absl::StrCat("This shard has no in-sync copy, and waits for ", NamesOf(*view, absent),
+                          ", because all lost shards are recovered together.", kWayOut);
+    }
+    for (const Shard& shard : plan->shards) {
+      if (view->PrimaryOf(shard.id) == nullptr) {
+        return absl::StrCat(
+            "This shard has no in-sync copy, and is not recovered while another lost shard has no "
+            "primary.",
+            kWayOut);
+      }
+      if (shard.all_data) return {};  // Its primary is about to go on.
+    }
+  }
+  if (!(own->all_data ? node.OverruleDataGuard() : node.Recover(*plan)).ok()) return {};
   Log(LogLevel::kWarning,
       "All nodes of this shard have restarted without their latest writes, so the shard goes on "
       "with the newest data that is left. With appendonly yes, a crash loses nothing.");
+  return {};
 }
 
 }  // namespace kv

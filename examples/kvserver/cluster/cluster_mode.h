@@ -5,6 +5,7 @@
 
 #include <cstdint>
 #include <optional>
+#include <string>
 
 #include "absl/status/status.h"
 #include "clusterkit/cluster_view.h"
@@ -34,8 +35,9 @@ class ClusterMode {
 
 // Lets this primary's shard go on if all its nodes are back, and none has an in-sync copy. The
 // writes have then ended with the memory of those nodes, and waiting cannot bring them back.
-// Call it on the node's thread.
-void GoOnIfAllCopiesAreLost(clusterkit::Node& node);
+// Otherwise returns a line for the log that says for whom the shard waits, or nothing if it is not
+// lost. Call it on the node's thread.
+std::string GoOnIfAllCopiesAreLost(clusterkit::Node& node);
 
 }  // namespace kv
 
