@@ -247,6 +247,22 @@ class Reshard(Case):
         target.call("ASKING")
         self.assertEqual(target.call("GET", key), b"1")
 
+    def test_the_target_keeps_its_slots_open_for_a_source_that_has_crashed(self):
+        source, target, _ = self.default_cluster(3, 0, "--appendonly", "yes").primaries()
+        slots = source.myself().slots
+        key = tag_in([slots[10]])
+        source.call("CLUSTER", "SETSLOT", slots[10], "MIGRATING", target.myself().id)
+        with target.connect(30) as tool:
+            for slot in slots[:4]:
+                tool.call("CLUSTER", "SETSLOT", slot, "IMPORTING", source.myself().id)
+            source.kill()
+            wait_until(lambda: target.sees(source.port).health != "ok", 30, "it is missed")
+            source.start()
+            wait_until(lambda: target.sees(source.port).health == "ok", 30, "it is back")
+            tool.call("CLUSTER", "NODES")  # This ends the run.
+        wait_until(lambda: target.call("ASKING") and target.call("SET", key, 1) == "OK", 30,
+                   "the target takes the clients whom the source sends")
+
 
 class Options(Case):
     def test_a_ping_interval_of_one_second_takes_effect(self):

@@ -402,6 +402,9 @@ void ClusterHost::Act(const clusterkit::Event& event) {
       slot_sender_.OnMarks(changed);
       if (!changed.mark.has_value()) OnMarksClosed(changed.slots);
     });
+  } else if (const auto* health = std::get_if<clusterkit::HealthChanged>(&event)) {
+    if (health->to == clusterkit::Health::kOnline) return;
+    server_.PostToDataThread([this, id = health->id] { slot_run_.OnSuspected(id); });
   } else if (const auto* due = std::get_if<clusterkit::SlotTransferDue>(&event)) {
     server_.PostToDataThread([this, due = *due] { slot_sender_.OnDue(due); });
   } else if (std::holds_alternative<clusterkit::CopiesChanged>(event)) {

@@ -151,6 +151,10 @@ void SlotRun::EndIfOf(ClientId client) {
   if (client == promise_.client) Hasten();
 }
 
+void SlotRun::OnSuspected(const clusterkit::NodeId& node) {
+  if (!exports() && node == mark_.peer) ahead_ = {};
+}
+
 void SlotRun::Interrupt() {
   if (length_ >= kShortestRun || !ahead_.Empty()) End();
 }

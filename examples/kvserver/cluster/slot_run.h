@@ -42,6 +42,8 @@ class SlotRun {
   void Interrupt();
   // The client has gone, or wants to see the result.
   void EndIfOf(ClientId client);
+  // The node may have died. If it is the source, it forgets which slots were only opened ahead.
+  void OnSuspected(const clusterkit::NodeId& node);
   // The client was told that the slot has this owner, which the voters may not know yet.
   void Promise(ClientId client, clusterkit::SlotId slot, const clusterkit::NodeId& owner);
   // Somebody wants to see all that was promised so far.
