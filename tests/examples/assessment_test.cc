@@ -146,7 +146,9 @@ TEST_CASE("with an arbiter a group survives all members but one, and is never to
   CHECK(Assess(overview).findings.at(0).command.empty() == has_arbiter);
   overview.clear_record();
   overview.clear_shards();
-  CHECK(Assess(overview).findings.at(0).command.empty() == has_arbiter);
+  for (Overview::Node& node : *overview.mutable_nodes())
+    node.mutable_own()->set_manual_bootstrap(!has_arbiter);
+  CHECK(Assess(overview).findings.at(0).command.ends_with(" bootstrap") == !has_arbiter);
 }
 
 TEST_CASE("a member that has not been heard differs in nothing, and false figures do no harm") {

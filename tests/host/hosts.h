@@ -130,6 +130,7 @@ struct Place {
     options.host = host;
     options.port = port;
     options.seeds = {{host, port}};
+    options.bootstrap = BootstrapMode::kAutomatic;  // Also with data on disk.
     options.directory = dir.path();
     options.serve_clients = true;
     options.service.placement.shards = 1;

@@ -340,9 +340,11 @@ TEST_CASE("Messages between copies are refused when they are cut or strange") {
     CHECK_FALSE(DecodeCopyMessage(frame.substr(0, size)).ok());
   }
   const std::string longer = EncodeCopyMessage(RecordsMessage{{}, 0, {}, {SlotId{9}, {1, ~0ull}}});
-  const auto read = DecodeCopyMessage(longer + "later");
+  const SlotDigests asked{.first = SlotId{9}, .digests = {1, ~0ull}, .inquiry = 3};
+  const auto read =
+      DecodeCopyMessage(EncodeCopyMessage(RecordsMessage{{}, 0, {}, asked}) + "later");
   REQUIRE(read.ok());
-  CHECK(std::get<RecordsMessage>(*read).digests == SlotDigests{SlotId{9}, {1, ~0ull}});
+  CHECK(std::get<RecordsMessage>(*read).digests == asked);
   CHECK_FALSE(DecodeCopyMessage(longer.substr(0, longer.size() - 1)).ok());
   CHECK_FALSE(DecodeCopyMessage("\x3f").ok());
   // A count that the bytes cannot hold reserves nothing.
