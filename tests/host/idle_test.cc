@@ -91,7 +91,7 @@ TEST_CASE("a connection that its last frame has paused holds no memory for that 
           FramedConnections connections(options, {.transport = &transport,
                                                   .now = [] { return Instant(); },
                                                   .later = [](const auto& then) { then(); },
-                                                  .bus_is_open = nullptr,
+                                                  .bus_is_open = [] { return false; },
                                                   .on_sent = [](size_t) {}});
           Pausing handler;
           handler.port = &connections;

@@ -247,6 +247,7 @@ TEST_CASE("a server that gets no further threads syncs on its own") {
           ServerOptions options = place.Alone();
           options.founders = std::exchange(options.seeds, {});
           options.copies = 1;
+          options.bootstrap = {};
           const auto client = Must(Client::Connect(options.founders, {.connect_timeout = {}}));
           const auto server = Must(ServerThread::Start(
               options, &machine, [](Server&) { failing::Only("pthread_create"); }));
