@@ -1,7 +1,9 @@
 // One of three copies differs from the others, and the majority decides.
 
 #include <algorithm>
+#include <cstddef>
 #include <string>
+#include <vector>
 
 #include "service/moody_nodes.h"
 
@@ -9,9 +11,13 @@ namespace clusterkit::deployment_test {
 namespace {
 
 struct DamagedNodes : MoodyNodes {
-  explicit DamagedNodes(int copies = 3)
-      : MoodyNodes([copies](Setup& setup) {
+  static constexpr size_t kLogBytes = 64 << 10;
+
+  explicit DamagedNodes(int copies = 3, bool on_disk = true)
+      : MoodyNodes([=](Setup& setup) {
+          setup.on_disk = on_disk;
           setup.nodes = copies;
+          setup.service.max_log_bytes = kLogBytes;
           setup.service.placement.shards = 1;
         }) {
     REQUIRE(Ask(true, kRight).text == "ok");
@@ -21,8 +27,13 @@ struct DamagedNodes : MoodyNodes {
   StateMachine& MachineAt(const Name& name) {
     return *site(name).volume.Opened(ShardOf(kSlot, name).placed.id);
   }
-  void Damage(const Name& name) {
-    REQUIRE(MachineAt(name).Restore({kSlot, "-8"}, /*first=*/true).ok());
+  void Damage(const Name& name, const char* data = "-8") {
+    REQUIRE(MachineAt(name).Restore({kSlot, data}, /*first=*/true).ok());
+  }
+  std::vector<Name> Replicas() {
+    std::vector<Name> replicas = Running();
+    std::erase(replicas, Leader());
+    return replicas;
   }
   std::string DataAt(const Name& name) { return MachineAt(name).Read(kSlot, "").value_or(""); }
   // The copies compare the slot of the last write first.
@@ -61,6 +72,46 @@ TEST_CASE("of two copies that differ, neither is replaced") {
   CHECK(nodes.Said("there are only two copies"));
   CHECK(nodes.DataAt(primary) == "-8");
   CHECK(nodes.DataAt(replica) == "-7");
+}
+
+TEST_CASE("replicas that also differ from each other are no majority") {
+  DamagedNodes nodes;
+  const Name primary = nodes.Leader();
+  nodes.Damage(nodes.Replicas()[0], "-8");
+  nodes.Damage(nodes.Replicas()[1], "-9");
+  nodes.Compare();
+  CHECK(nodes.Said("differed from the primary's"));
+  CHECK(nodes.Leader() == primary);
+  CHECK(nodes.DataAt(primary) == "-7");
+}
+
+TEST_CASE("a copy that was made of a disputed one does not vouch for it") {
+  DamagedNodes nodes(3, /*on_disk=*/false);
+  const Name primary = nodes.Leader(), sound = nodes.Replicas()[0], empty = nodes.Replicas()[1];
+  nodes.cluster.Crash(empty);
+  // The log loses its beginning, so an empty replica needs a snapshot.
+  for (int i = 0; i < 16; ++i) nodes.Ask(true, std::string(DamagedNodes::kLogBytes / 4, 'x'));
+  nodes.Damage(primary);
+  nodes.Compare();
+  REQUIRE(nodes.Said("differed from the primary's"));
+  REQUIRE(nodes.cluster.Restart(empty).ok());
+  nodes.Compare();
+  REQUIRE(nodes.DataAt(empty) == "-8");
+  CHECK(nodes.DataAt(sound) == "-7");
+}
+
+TEST_CASE("an outvoted primary leads again if its copy is the last one") {
+  DamagedNodes nodes(3, /*on_disk=*/false);
+  const std::vector<Name> replicas = nodes.Replicas();
+  nodes.Damage(nodes.Leader());
+  nodes.Send(true, "fine");
+  REQUIRE(nodes.cluster.AdvanceUntil([&] { return nodes.Said("so this node steps down"); },
+                                     absl::Minutes(1)));
+  for (const Name& name : replicas) nodes.cluster.Crash(name);
+  for (const Name& name : replicas) REQUIRE(nodes.cluster.Restart(name).ok());
+  nodes.cluster.Advance(absl::Seconds(30));
+  // The replicas have executed the whole log again, and have outvoted the primary once more.
+  CHECK(nodes.Ask(false, "").text == "-7");
 }
 
 }  // namespace

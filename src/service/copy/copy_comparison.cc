@@ -78,12 +78,7 @@ void CopyComparison::CompareNow() {
     const absl::StatusOr<bool> done = digester.Work(left);
     machine_.Remember(done.status());
     if (!machine_.health().ok()) return;
-    if (*done || digest == SlotDigester::kUnknown) {
-      Judge(digester, digest, {slot, compare_at_});
-    } else {
-      difference_ = {slot, compare_at_};
-    }
-    if (theirs.inquiry != 0) answer_ = {theirs.inquiry, slot};
+    Judge(digester, digest, {slot, compare_at_}, theirs.inquiry, *done);
     if (++slot.value == kSlotCount) return;
   }
   if (!theirs.more) return;
@@ -93,19 +88,19 @@ void CopyComparison::CompareNow() {
 
 void CopyComparison::CompareLong() {
   if (!long_->done || !long_->theirs) return;
-  Judge(long_->digester, *long_->theirs, {long_->slot, long_->offset});
-  if (long_->inquiry != 0) answer_ = {long_->inquiry, long_->slot};
+  Judge(long_->digester, *long_->theirs, {long_->slot, long_->offset}, long_->inquiry);
   long_.reset();
 }
 
-// Bad data differs from a bad copy in that this copy fails on it too, after as many bytes.
-void CopyComparison::Judge(const SlotDigester& own, uint64_t leaders, Difference place) {
-  if (own.digest() == leaders) return;
-  if (leaders == SlotDigester::kUnknown) {
-    copied_more_ = true;
-  } else {
-    difference_ = place;
-  }
+// Bad data differs from a bad copy in that this copy fails on it too, after as many bytes. Unless
+// `whole`, the slot is much longer here than at the leader, and `own` covers only its beginning.
+void CopyComparison::Judge(const SlotDigester& own, uint64_t leaders, Difference place,
+                           uint64_t inquiry, bool whole) {
+  const bool same = whole && own.digest() == leaders;
+  const bool differs = !same && leaders != SlotDigester::kUnknown;
+  if (differs) difference_ = place;
+  if (!same && !differs) copied_more_ = true;
+  if (inquiry != 0) answer_ = {inquiry, place.slot, differs ? own.digest() | 1 : 0};
 }
 
 }  // namespace clusterkit

@@ -37,10 +37,11 @@ class CopyComparison {
     uint64_t offset = 0;
   };
   std::optional<Difference> TakeDifference() { return std::exchange(difference_, std::nullopt); }
-  // The inquiry whose slot has been compared. Once. TakeDifference() has the result.
+  // The inquiry whose slot has been compared. Once.
   struct Answer {
     uint64_t inquiry = 0;
     SlotId slot;
+    uint64_t dissent = 0;  // See ConfirmMessage.
   };
   std::optional<Answer> TakeAnswer() { return std::exchange(answer_, std::nullopt); }
   // At a follower, once: this copy could copy a slot that the leader could not.
@@ -70,7 +71,8 @@ class CopyComparison {
   }
   void CompareNow();
   void CompareLong();
-  void Judge(const SlotDigester& own, uint64_t leaders, Difference place);
+  void Judge(const SlotDigester& own, uint64_t leaders, Difference place, uint64_t inquiry,
+             bool whole = true);
   void Stop();
   // The data here is what counts from now on.
   void Trust() {

@@ -1,6 +1,7 @@
 #include "service/replication/copy_sender.h"
 
 #include <algorithm>
+#include <ranges>
 #include <utility>
 
 namespace clusterkit {
@@ -144,6 +145,7 @@ void CopySender::OnFollow(LinkId link, const FollowMessage& follow, Instant now)
     Send(link, replica, ResumeMessage{term_, shared->offset, replica.version, end.offset});
   } else {
     replica.next = end.offset + 1;
+    NoteSnapshot(replica.node);
     if (!slots.Empty()) replica.snapshot = Replica::Snapshot{slots, NextSlotOf(slots, 0)};
     Send(link, replica,
          ReplaceMessage{term_, end, copy_->ledger().Encode(), replica.version,
@@ -312,20 +314,39 @@ void CopySender::AdvanceInquiry() {
     }
     return;
   }
-  std::vector<LinkId> differing;
+  std::map<uint64_t, size_t> votes = {{0, 1}};  // By ConfirmMessage::dissent, with the leader's.
+  size_t all = 1;
   for (const auto& [link, replica] : replicas_) {
     if (replica.confirmed.inquiry != inquiry_->number) return;
-    if (replica.confirmed.disputed == inquiry_->slot) differing.push_back(link);
+    if (replica.confirmed.dissent == 0 && clones_.contains(replica.node)) continue;
+    ++votes[replica.confirmed.dissent];
+    ++all;
   }
-  const size_t agreeing = replicas_.size() - differing.size() + 1;
-  if (differing.size() > agreeing) outvoted_ = inquiry_->slot;
-  if (differing.size() < agreeing) {
-    for (const LinkId link : differing) {
-      Send(link, replicas_.at(link),
-           RecordsMessage{.term = term_, .safe = safe_, .records = {}, .outvoted = true});
-    }
+  const SlotId slot = std::exchange(inquiry_, std::nullopt)->slot;
+  const auto majority =
+      std::ranges::find_if(votes, [all](const auto& vote) { return 2 * vote.second > all; });
+  if (majority == votes.end()) return;
+  clones_.clear();
+  if (majority->first != 0) {
+    outvoted_ = slot;
+    return;
   }
-  inquiry_.reset();
+  for (auto& [link, replica] : replicas_) {
+    if (replica.confirmed.dissent == 0) continue;
+    Send(link, replica,
+         RecordsMessage{.term = term_, .safe = safe_, .records = {}, .outvoted = true});
+  }
+}
+
+void CopySender::NoteSnapshot(const NodeId& node) {
+  const auto disputes = [](const Replica& other) { return other.confirmed.disputed.has_value(); };
+  if (std::ranges::none_of(replicas_ | std::views::values, disputes)) return;
+  if (clones_.size() >= kMostReplicas) {
+    std::erase_if(clones_, [this](const NodeId& clone) {
+      return !std::ranges::contains(replicas_ | std::views::values, clone, &Replica::node);
+    });
+  }
+  clones_.insert(node);
 }
 
 void CopySender::OnQueueMoved(Instant at) {

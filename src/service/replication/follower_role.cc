@@ -127,14 +127,14 @@ void FollowerRole::Work(const Turn& turn) {
 void FollowerRole::NoteComparison() {
   const auto difference = copy_.comparison().TakeDifference();
   const auto answer = copy_.comparison().TakeAnswer();
-  if (answer) upstream_->inquiry = answer->inquiry;
-  if (!difference) {
-    if (answer && trust_.disputed == answer->slot) trust_.EndDispute();
-    return;
+  if (answer) {
+    upstream_->inquiry = answer->inquiry;
+    upstream_->dissent = answer->dissent;
+    if (answer->dissent == 0 && trust_.disputed == answer->slot) trust_.EndDispute();
   }
+  if (!difference) return;
   trust_.differing = copy_.number();
-  // The slot of an inquiry stays in dispute until the leader has counted the answers.
-  if (answer || !trust_.disputed) trust_.disputed = difference->slot;
+  if (!trust_.disputed) trust_.disputed = difference->slot;
   const bool first = trust_.agreement.ok();
   trust_.agreement = absl::DataLossError(absl::StrCat(
       "slot ", difference->slot.value, " differed from the primary's after entry ",
@@ -170,6 +170,7 @@ void FollowerRole::Confirm() {
   confirm.copied_more = copy_.comparison().TakeCopiedMore();
   confirm.disputed = trust_.disputed;
   confirm.inquiry = upstream_->inquiry;
+  confirm.dissent = upstream_->dissent;
   if (std::exchange(time_due_, false)) {
     confirm.time = MicrosOf(context_.OwnWallTime());
     confirm.stamp = absl::ToInt64Microseconds(context_.Now() - upstream_->dialled);

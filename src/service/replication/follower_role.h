@@ -85,7 +85,7 @@ class FollowerRole {
     CopyReceiver receiver;
     Instant dialled;  // Stamps count from here, so that no echo is one of another process.
     std::optional<absl::Status> taken = std::nullopt;  // By TakeIn(), for Work().
-    uint64_t inquiry = 0;                              // See ConfirmMessage.
+    uint64_t inquiry = 0, dissent = 0;                 // See ConfirmMessage.
     bool outvoted = false;                             // See RecordsMessage.
   };
 

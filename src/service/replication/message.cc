@@ -46,6 +46,7 @@ struct WriteBody {
     if (message.probe != 0 || stamped) out.Number(message.probe);
     if (stamped) out.Number(message.stamp);
     if (compared) out.Number(message.inquiry);
+    if (compared) out.Number(message.dissent);
     if (message.disputed) out.Number(message.disputed->value);
   }
   void operator()(const ResumeMessage& message) const {
@@ -168,6 +169,7 @@ void Read(BytesReader& in, ConfirmMessage& message) {
   if (!in.rest().empty()) message.probe = in.Number();
   if (!in.rest().empty()) message.stamp = in.Number();
   if (!in.rest().empty()) message.inquiry = in.Number();
+  if (!in.rest().empty()) message.dissent = in.Number();
   if (!in.rest().empty()) message.disputed = in.Slot();
 }
 void Read(BytesReader& in, ResumeMessage& message) {

@@ -62,10 +62,10 @@ struct ConfirmMessage {
   uint64_t probe = 0;  // Not zero: a number that the leader is to send back. See ReplicaReads.
   // With `time`: the age of the link at the sender, in microseconds. See RecordsMessage::echo.
   uint64_t stamp = 0;
-  // The slot in which the sender has differed from a leader, and the last SlotDigests::inquiry
-  // that it has answered on this link. So it agrees about that inquiry's slot, unless it names it.
-  std::optional<SlotId> disputed = {};
-  uint64_t inquiry = 0;
+  std::optional<SlotId> disputed = {};  // The slot in which the sender has differed from a leader.
+  // The last SlotDigests::inquiry that the sender has answered on this link, and its answer: zero
+  // if it agrees with the leader, or else a digest of its own data.
+  uint64_t inquiry = 0, dissent = 0;
   friend bool operator==(const ConfirmMessage&, const ConfirmMessage&) = default;
 };
 

@@ -228,6 +228,13 @@ void PrimaryRole::HeedReplicas() {
 
 bool PrimaryRole::FitToLead(const ShardAssignment& assigned) {
   HeedReplicas();
+  // Replicas that run and are not elected have lost their data, so this copy is the last one. If
+  // they still have it, they outvote this copy again.
+  if (outvoted_ && successors_ && !successors_->empty() &&
+      context_.Now() - stepped_down_ >= 2 * context_.node().options().node_timeout) {
+    outvoted_ = false;
+    trust_.distrusted_at = Instant::InfinitePast();
+  }
   if (!copy_.health().ok() || outvoted_) return StepDown(OnlineReplicas(assigned));
   if (const auto& trouble = watch_.trouble()) {
     context_.Say(Explain(*trouble));
