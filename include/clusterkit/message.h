@@ -55,6 +55,7 @@ struct SeedGreeting {
   uint64_t cluster = 0, founded_at = 0, generation = 0;
   bool member = false;  // That metadata names the sender.
   bool leased = false;  // The sender is a member of a group, and holds a lease.
+  bool without_majority = false;  // The sender has not heard a majority of its voters lately.
   friend bool operator==(const SeedGreeting&, const SeedGreeting&) = default;
 };
 

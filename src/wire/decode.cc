@@ -420,6 +420,7 @@ absl::Status Decode(const FieldPath& at, const v1::SeedGreeting& in, SeedGreetin
   out.generation = in.generation();
   out.member = in.member();
   out.leased = in.leased();
+  out.without_majority = in.without_majority();
   return absl::OkStatus();
 }
 

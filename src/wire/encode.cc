@@ -279,6 +279,7 @@ void Encode(const SeedGreeting& seeds, v1::SeedGreeting& out) {
   out.set_generation(seeds.generation);
   out.set_member(seeds.member);
   out.set_leased(seeds.leased);
+  out.set_without_majority(seeds.without_majority);
 }
 
 void Encode(const Hello& hello, v1::Frame& frame) {

@@ -157,6 +157,25 @@ TEST_CASE("A cluster that was begun by mistake stops answering when it finds the
   CHECK(sim::Operator::BackUp(nodes.tool.At("d")).value().contains(SlotId{7}));
 }
 
+TEST_CASE("A node that is left over from a lost cluster does not stop the cluster's successor") {
+  NewNodes nodes;
+  nodes.Found();
+  const BootstrapOrder order{
+      .expect = 1, .without = {nodes.AddressOf("a"), nodes.AddressOf("b"), nodes.AddressOf("c")}};
+  for (const char* name : {"a", "b", "c"}) nodes.cluster.Crash(name);
+  nodes.Start({"d"});
+  REQUIRE(nodes.Bootstrap("d", order) == absl::OkStatus());
+  nodes.cluster.Advance(absl::Seconds(5));
+  REQUIRE(nodes.cluster.Restart("a").ok());
+  for (int count = 1; count <= 10; ++count) {
+    Outcome result;
+    nodes.service("d").Write(SlotId{7}, kCount, Safety::kSafe,
+                             [&](const Outcome& outcome) { result = outcome; });
+    nodes.cluster.Advance(absl::Seconds(1));
+    REQUIRE(result.text == std::to_string(count));
+  }
+}
+
 TEST_CASE("An order that could not be carried out lapses") {
   NewNodes nodes;
   nodes.Start({"a", "b", "c"});

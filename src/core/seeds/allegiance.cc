@@ -23,6 +23,7 @@ void Allegiance::Greet(SeedGreeting& greeting) const {
   greeting.generation = metadata_.content().generation.count;
   greeting.member = metadata_.admitted();
   greeting.leased = IsLeased();
+  greeting.without_majority = !options_.group && !MayBeAtWork();
 }
 
 bool Allegiance::IsLeased() const {
@@ -49,6 +50,8 @@ void Allegiance::OnOtherCluster(const SeedGreeting& other, const std::string& ho
   Greet(own);
   const bool elder = std::tie(other.founded_at, own.generation, other.cluster) <
                      std::tie(own.founded_at, other.generation, own.cluster);
+  // A node that is left over from a lost cluster serves nothing, and must not stop this cluster.
+  if (elder && other.without_majority) return;
   // If both groups yielded at once, both would end. After this long, no lease of this group is
   // left for which members of the younger one could still be yielding.
   const bool has_stopped = now_ - at_work_at_ >= 2 * options_.node_timeout;
