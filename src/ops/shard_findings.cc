@@ -1,6 +1,7 @@
 // What is wrong with the shards of a service, and what moves.
 
 #include <algorithm>
+#include <cstddef>
 #include <set>
 #include <string>
 #include <vector>
@@ -37,7 +38,7 @@ bool LacksZone(const Overview::Shard& shard, const Roster& roster) {
 // A copy that has restarted leads only with a majority of its in-sync set.
 bool AwaitsProof(const Overview& overview, const Overview::Shard& shard, int living) {
   return overview.has_placement() && overview.spare_voters() >= 0 &&
-         2 * living <=
+         ptrdiff_t{2} * living <=
              std::ranges::count(shard.copies(), Overview::Copy::IN_SYNC, &Overview::Copy::state);
 }
 

@@ -33,12 +33,19 @@ bool Readiness::IsAwaited(const ServiceReport& report, const Node& node, Instant
     const NodeView* other = view.Find(id);
     return other != nullptr && other->health == Health::kOnline && other->linked;
   };
-  // A node that restarts amid its refill is still needed, if no other can take its place.
+  // A node that restarts amid its refill is still needed, if no other can take its place. A node
+  // that placement sends nothing has its share, and waits only while placement is paused.
+  const auto is_filling = [&](const ServiceReport::Shard& shard) {
+    return HasCopy(shard.placed, self, State::kFilling);
+  };
+  if (!filled_at_ || report.policy.paused || std::ranges::any_of(report.shards, is_filling))
+    filled_at_ = now;
   const auto can_hold = [&](const auto& other) {
     return other->id != self && other->voting != Voting::kWitness && runs(other->id);
   };
   const bool is_needed =
-      *began_empty_ || std::ranges::count_if(view.nodes(), can_hold) < report.policy.copies;
+      *began_empty_ || (now - *filled_at_ < 2 * node.options().node_timeout &&
+                        std::ranges::count_if(view.nodes(), can_hold) < report.policy.copies);
   const auto is_complete = [&](const placement::Copy& copy) {
     return runs(copy.node) &&
            (copy.state != State::kFilling || std::ranges::contains(report.far_nodes, copy.node));

@@ -32,6 +32,7 @@ class Readiness {
 
   bool awaited_ = true;
   std::optional<bool> began_empty_;
+  std::optional<Instant> filled_at_;  // When a copy here was last being filled.
   std::optional<Instant> has_copies_since_;
   Instant ready_at_ = Instant::InfiniteFuture();  // For the first time.
   uint64_t version_ = 0;                          // Of the view that `left_at_` follows.

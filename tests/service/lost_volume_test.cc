@@ -48,6 +48,13 @@ TEST_CASE("a successor that restarts is still not ready while it lacks copies") 
   CHECK_FALSE(nodes.IsReady(heir));
 }
 
+TEST_CASE("a node that restarts with all its copies is ready beside a failed node") {
+  GreyNodes nodes(4);
+  nodes.cluster.Crash("n1");
+  nodes.Restart("n2");
+  CHECK(nodes.Within(absl::Seconds(15), [&] { return nodes.IsReady("n2"); }));
+}
+
 TEST_CASE("a new node is not ready while it lacks copies, and the others stay ready") {
   GreyNodes nodes(3);
   nodes.service("n0").PauseCluster(true);
