@@ -133,6 +133,12 @@ TEST_CASE("a balancer that leads back to the node does not make the node its own
   CHECK(book.Hears("10.0.0.1", book.SameSeeds(kTheirs)));
 }
 
+TEST_CASE("a name that the node's own machine resolves to loopback is the node's own seed") {
+  Book book("own-name", {"127.0.1.1"}, /*lists_self=*/false);
+  book.OnOwnHost("127.0.1.1");
+  CHECK(book.AmongSeekers().missing.empty());
+}
+
 TEST_CASE("at the address of a lost member, no node with other seeds is taken in") {
   Book book("10.0.0.1", {"10.0.0.1"}, /*lists_self=*/false);
   book.SetLost({BusAt("10.0.0.5")}, book.now);

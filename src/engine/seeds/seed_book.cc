@@ -254,7 +254,11 @@ SeedBook::RollCall SeedBook::CallRoll(const BootstrapOrder& order,
     if (!seed.lists_self && excludes(seed.name)) continue;
     // A balancer may lead back to this node at one time, and to a member at another.
     const std::vector<Endpoint> in_use = AddressesInUse(seed);
-    if (!seed.lists_self && in_use.empty()) missing.insert(seed.name);
+    const auto is_own_port = [this](const Endpoint& bus) {
+      return IsLoopback(bus.host) && bus.port == own_.port && addresses_.at(bus).own;
+    };
+    if (!seed.lists_self && in_use.empty() && std::ranges::none_of(AddressesOf(seed), is_own_port))
+      missing.insert(seed.name);
     // A node that is cut off the end of a long name gets to know only some of the listed ones.
     const bool beyond = !seed.lists_self && AddressesOf(seed).size() >= kAddressesOfLongName;
     for (const Endpoint& bus : in_use) {
