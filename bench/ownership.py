@@ -7,7 +7,7 @@ Six members with the default options lose each one in turn, and a new member tak
 Three nodes of etcd with the default options serve two `etcdctl lock`, of which the holder is
 struck; the nodes of etcd never are. A planned move counts from the release.
 
-Each process has a network namespace, so the script needs root and iproute2.
+Each process has a network namespace, so the script needs root, iproute2 and nftables.
 """
 
 import argparse
@@ -32,7 +32,7 @@ import kvtools  # noqa: E402
 import network  # noqa: E402
 from launcher import Launcher, Process  # noqa: E402
 
-STRIKES = ("SIGTERM", "SIGKILL", "SIGSTOP", "cut off")
+STRIKES = ("SIGTERM", "SIGKILL", "SIGSTOP", "cut off", "rejected")
 MEMBERS = 6  # One of them is no voter.
 
 
@@ -63,6 +63,8 @@ class Folder(Launcher[int]):
     def strike(self, how: str, place: int, process: Process) -> None:
         if how == "cut off":
             self.net.cut(place)
+        elif how == "rejected":
+            self.net.reject(place)
         else:
             process.send_signal(signal.Signals[how])
 
@@ -171,12 +173,13 @@ def main() -> None:
                                      formatter_class=argparse.RawDescriptionHelpFormatter)
     parser.add_argument("--bin", type=pathlib.Path, required=True)
     parser.add_argument("--trials", type=int, default=6)
+    parser.add_argument("--strikes", nargs="+", choices=STRIKES, default=STRIKES)
     arguments = parser.parse_args()
     program = str((arguments.bin / "ownership").resolve())
-    for strike in STRIKES:
+    for strike in arguments.strikes:
         say("a group", strike, group_gaps(program, "waits", strike, arguments.trials))
         say("etcd", strike, etcd_gaps(strike, arguments.trials))
-    for strike in STRIKES[2:]:
+    for strike in sorted({"SIGSTOP", "cut off"}.intersection(arguments.strikes)):
         say("a group that waits for no lease", strike,
             group_gaps(program, "hurries", strike, arguments.trials))
     with new_folder() as folder:

@@ -46,6 +46,7 @@ class Network:
         self.places = [f"{prefix}-{n}" for n in range(size)]
         self.hosts = [f"10.99.0.{n + 1}" for n in range(size)]
         self._made: List[str] = []
+        self._rejected: set[int] = set()
         if os.geteuid() != 0 or shutil.which("ip") is None:
             raise Unavailable("network namespaces need root, and `ip` of the package iproute2")
         try:
@@ -69,7 +70,17 @@ class Network:
         """What this server sends, and what is sent to it, vanishes."""
         self._ip("link", "set", f"server{number}", "nomaster")
 
+    def reject(self, number: int) -> None:
+        """A firewall resets this server's connections, old and new. Needs nftables."""
+        chains = "".join(f"chain {hook} {{ type filter hook {hook} priority 0; tcp flags & rst == 0"
+                         " reject with tcp reset; }; " for hook in ("input", "output"))
+        self._nft(number, f"table ip firewall {{ {chains}}}")
+        self._rejected.add(number)
+
     def join(self, number: int) -> None:
+        if number in self._rejected:
+            self._nft(number, "delete table ip firewall")
+            self._rejected.remove(number)
         self._ip("link", "set", f"server{number}", "master", "bridge")
 
     def _make(self) -> None:
@@ -91,6 +102,9 @@ class Network:
                        text=True)
         self._made.append(namespace)
         self._ip("link", "set", "lo", "up", inside=namespace)
+
+    def _nft(self, number: int, rules: str) -> None:
+        subprocess.run(["ip", "netns", "exec", self.places[number], "nft", rules], check=True)
 
     def _ip(self, *words: str, inside: Optional[str] = None) -> None:
         subprocess.run(["ip", "-netns", inside or self.hub, *words], check=True,
