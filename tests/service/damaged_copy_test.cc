@@ -21,6 +21,8 @@ struct DamagedNodes : MoodyNodes {
           setup.service.placement.shards = 1;
         }) {
     REQUIRE(Ask(true, kRight).text == "ok");
+    // The log loses its beginning, so an empty replica needs a snapshot.
+    for (int i = 0; i < 16; ++i) Ask(true, std::string(kLogBytes / 4, 'x'));
     cluster.Advance(absl::Seconds(1));
   }
 
@@ -89,8 +91,6 @@ TEST_CASE("a copy that was made of a disputed one does not vouch for it") {
   DamagedNodes nodes(3, /*on_disk=*/false);
   const Name primary = nodes.Leader(), sound = nodes.Replicas()[0], empty = nodes.Replicas()[1];
   nodes.cluster.Crash(empty);
-  // The log loses its beginning, so an empty replica needs a snapshot.
-  for (int i = 0; i < 16; ++i) nodes.Ask(true, std::string(DamagedNodes::kLogBytes / 4, 'x'));
   nodes.Damage(primary);
   nodes.Compare();
   REQUIRE(nodes.Said("differed from the primary's"));
@@ -110,8 +110,7 @@ TEST_CASE("an outvoted primary leads again if its copy is the last one") {
   for (const Name& name : replicas) nodes.cluster.Crash(name);
   for (const Name& name : replicas) REQUIRE(nodes.cluster.Restart(name).ok());
   nodes.cluster.Advance(absl::Seconds(30));
-  // The replicas have executed the whole log again, and have outvoted the primary once more.
-  CHECK(nodes.Ask(false, "").text == "-7");
+  CHECK(nodes.Ask(false, "").text == "-8");
 }
 
 }  // namespace

@@ -1,7 +1,6 @@
 #include "service/replication/copy_sender.h"
 
 #include <algorithm>
-#include <ranges>
 #include <utility>
 
 namespace clusterkit {
@@ -28,6 +27,7 @@ void CopySender::Send(LinkId link, Replica& replica, CopyMessage message, size_t
     records->echo = std::exchange(replica.echo_due, 0);
     records->probe = std::exchange(replica.probe_due, 0);
     records->queue_moved = std::exchange(replica.queue_due, false);
+    if (records->outvoted || !records->digests.Empty()) records->copies = DigestOfCopies();
   }
   const bool slots = std::holds_alternative<SlotsMessage>(message);
   replica.inflights.Add({bytes, slots, round_, std::max(ticked_at_, replica.heard)});
@@ -145,7 +145,6 @@ void CopySender::OnFollow(LinkId link, const FollowMessage& follow, Instant now)
     Send(link, replica, ResumeMessage{term_, shared->offset, replica.version, end.offset});
   } else {
     replica.next = end.offset + 1;
-    NoteSnapshot(replica.node);
     if (!slots.Empty()) replica.snapshot = Replica::Snapshot{slots, NextSlotOf(slots, 0)};
     Send(link, replica,
          ReplaceMessage{term_, end, copy_->ledger().Encode(), replica.version,
@@ -315,18 +314,15 @@ void CopySender::AdvanceInquiry() {
     return;
   }
   std::map<uint64_t, size_t> votes = {{0, 1}};  // By ConfirmMessage::dissent, with the leader's.
-  size_t all = 1;
   for (const auto& [link, replica] : replicas_) {
     if (replica.confirmed.inquiry != inquiry_->number) return;
-    if (replica.confirmed.dissent == 0 && clones_.contains(replica.node)) continue;
     ++votes[replica.confirmed.dissent];
-    ++all;
   }
   const SlotId slot = std::exchange(inquiry_, std::nullopt)->slot;
+  const size_t all = replicas_.size() + 1;
   const auto majority =
       std::ranges::find_if(votes, [all](const auto& vote) { return 2 * vote.second > all; });
   if (majority == votes.end()) return;
-  clones_.clear();
   if (majority->first != 0) {
     outvoted_ = slot;
     return;
@@ -338,15 +334,10 @@ void CopySender::AdvanceInquiry() {
   }
 }
 
-void CopySender::NoteSnapshot(const NodeId& node) {
-  const auto disputes = [](const Replica& other) { return other.confirmed.disputed.has_value(); };
-  if (std::ranges::none_of(replicas_ | std::views::values, disputes)) return;
-  if (clones_.size() >= kMostReplicas) {
-    std::erase_if(clones_, [this](const NodeId& clone) {
-      return !std::ranges::contains(replicas_ | std::views::values, clone, &Replica::node);
-    });
-  }
-  clones_.insert(node);
+uint64_t CopySender::DigestOfCopies() const {
+  uint64_t sum = copy_->number();
+  for (const auto& [link, replica] : replicas_) sum += replica.confirmed.copy;
+  return sum;
 }
 
 void CopySender::OnQueueMoved(Instant at) {

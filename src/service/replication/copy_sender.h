@@ -7,7 +7,6 @@
 #include <cstdint>
 #include <map>
 #include <optional>
-#include <set>
 #include <string>
 #include <utility>
 #include <vector>
@@ -160,7 +159,7 @@ class CopySender {
   // A difference does not show which copy is wrong. So the leader asks all replicas about that
   // slot, and the minority is replaced, which may be the leader.
   void AdvanceInquiry();
-  void NoteSnapshot(const NodeId& node);
+  uint64_t DigestOfCopies() const;  // See RecordsMessage::copies.
   void HangUp(LinkId link);
 
   ShardCopy* copy_;
@@ -185,8 +184,6 @@ class CopySender {
   };
   std::optional<Inquiry> inquiry_;
   uint64_t inquiries_ = 0;
-  // Replicas that got a snapshot from here during a dispute. Their agreement proves nothing.
-  std::set<NodeId> clones_;
   std::optional<SlotId> outvoted_;
   // The slot at which a snapshot has failed, until a snapshot passes that slot.
   struct Uncopied {

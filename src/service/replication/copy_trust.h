@@ -41,6 +41,7 @@ struct CopyTrust {
   int yields = 0;          // How often the restarted copy has given way to a further one.
   uint64_t differing = 0;  // The ShardCopy::number() under which a comparison found a difference.
   std::optional<SlotId> disputed;  // Where, until the other copies have decided who is right.
+  uint64_t disputed_among = 0;     // RecordsMessage::copies when that dispute began.
   absl::Status agreement;          // See Service::Status.
   Instant distrusted_at =
       Instant::InfinitePast();  // When the copy was last replaced for differing.

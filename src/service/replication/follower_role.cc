@@ -86,7 +86,9 @@ void FollowerRole::OnMessage(CopyMessage message, size_t bytes) {
     context_.HearTime(
         upstream_->leader, records->time,
         upstream_->dialled + absl::Microseconds(std::min(records->echo, kLatestTime)));
-    upstream_->outvoted = upstream_->outvoted || records->outvoted;
+    if (records->copies != 0) upstream_->copies = records->copies;
+    // A copy that was made since the dispute began may be a copy of the damage, and proves nothing.
+    if (records->outvoted && records->copies == trust_.disputed_among) upstream_->outvoted = true;
     if (auto& lags = context_.process().lags; lags && records->queue_moved) {
       const ShardId& shard = context_.control().assignment()->self.shard;
       lags->OnQueueMovedAt(record::ReplicaAt(upstream_->leader, shard), context_.Now());
@@ -134,7 +136,10 @@ void FollowerRole::NoteComparison() {
   }
   if (!difference) return;
   trust_.differing = copy_.number();
-  if (!trust_.disputed) trust_.disputed = difference->slot;
+  if (!trust_.disputed) {
+    trust_.disputed = difference->slot;
+    trust_.disputed_among = upstream_->copies;
+  }
   const bool first = trust_.agreement.ok();
   trust_.agreement = absl::DataLossError(absl::StrCat(
       "slot ", difference->slot.value, " differed from the primary's after entry ",

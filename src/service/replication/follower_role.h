@@ -86,6 +86,7 @@ class FollowerRole {
     Instant dialled;  // Stamps count from here, so that no echo is one of another process.
     std::optional<absl::Status> taken = std::nullopt;  // By TakeIn(), for Work().
     uint64_t inquiry = 0, dissent = 0;                 // See ConfirmMessage.
+    uint64_t copies = 0;                               // See RecordsMessage.
     bool outvoted = false;                             // See RecordsMessage.
   };
 

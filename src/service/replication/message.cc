@@ -84,7 +84,8 @@ struct WriteBody {
     out.Raw(message.records.bytes);
     const uint64_t flags =
         (message.queue_moved ? kQueueMoved : 0) | (message.outvoted ? kOutvoted : 0);
-    const bool flagged = flags != 0 || message.digests.inquiry != 0;
+    const bool compares = message.digests.inquiry != 0 || message.copies != 0;
+    const bool flagged = flags != 0 || compares;
     const bool longest = message.probe != 0 || message.echo != 0 || flagged;
     if (message.digests.Empty() && message.time == 0 && !longest) return;
     out.Number(message.digests.first.value);
@@ -96,7 +97,8 @@ struct WriteBody {
     if (longest) out.Number(message.probe);
     if (message.echo != 0 || flagged) out.Number(message.echo);
     if (flagged) out.Number(flags);
-    if (message.digests.inquiry != 0) out.Number(message.digests.inquiry);
+    if (compares) out.Number(message.digests.inquiry);
+    if (compares) out.Number(message.copies);
   }
   void operator()(const OfferMessage& message) const {
     out.Number(message.slot.value);
@@ -226,6 +228,7 @@ void Read(BytesReader& in, RecordsMessage& message) {
   message.queue_moved = (flags & kQueueMoved) != 0;
   message.outvoted = (flags & kOutvoted) != 0;
   if (!in.rest().empty()) message.digests.inquiry = in.Number();
+  if (!in.rest().empty()) message.copies = in.Number();
 }
 
 void Read(BytesReader& in, OfferMessage& message) {

@@ -116,6 +116,8 @@ struct RecordsMessage {
   uint64_t echo = 0;
   bool queue_moved = false;  // Since the last such message. See health::Overload.
   bool outvoted = false;     // Most copies agree with the leader about the slot in dispute.
+  // With `digests` or `outvoted`: a digest of the numbers of the leader's copy and its replicas.
+  uint64_t copies = 0;
 };
 
 // What does the target have of a slot that is to move, or was handed off?
