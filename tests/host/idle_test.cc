@@ -91,7 +91,7 @@ TEST_CASE("a connection that its last frame has paused holds no memory for that 
           FramedConnections connections(options, {.transport = &transport,
                                                   .now = [] { return Instant(); },
                                                   .later = [](const auto& then) { then(); },
-                                                  .bus_is_open = [] { return false; },
+                                                  .bus_is_open = [] { return true; },
                                                   .on_sent = [](size_t) {}});
           Pausing handler;
           handler.port = &connections;
