@@ -2,6 +2,7 @@
 
 import select
 import signal
+import time
 import unittest
 
 import harness
@@ -159,6 +160,16 @@ class ByCommand(Handover):
 
 
 class ByShutdown(Handover):
+    def test_a_write_that_arrives_together_with_the_pause_is_answered(self):
+        with self.primary.connect() as sleeper, self.primary.connect() as writer:
+            self.assertEqual(writer.call("SET", f"{{{self.tag}}}first", "1"), "OK")
+            sleeper.send("DEBUG", "SLEEP", "0.3")
+            time.sleep(0.1)
+            writer.send("SET", f"{{{self.tag}}}last", "1")
+            self.assertEqual(self.replica.call("CLUSTER", "FAILOVER"), "OK")
+            self.assertEqual(writer.read(), "OK")
+        self.wait_swapped()
+
     def test_sigterm_hands_over_first(self):
         self.shut_down_under_load(lambda: self.primary.signal(signal.SIGTERM))
 

@@ -460,6 +460,8 @@ void ClusterHost::OnWritePause(const clusterkit::WritePauseChanged& event) {
 // before the node may be replaced.
 void ClusterHost::ReportPause() {
   server_.RunAfter(std::chrono::milliseconds(0), [this] {
+    // Timers run before the turn's replies leave, and only then is it known which writes wait.
+    server_.FlushAll();
     const Pause& pause = server_.pause();
     const bool obeyed = pause.has(Pause::Reason::kManualFailover) && pause.in_effect();
     if (obeyed && replication_.HastenSafeWrites()) {

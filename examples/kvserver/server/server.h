@@ -85,6 +85,8 @@ class Server : public Host {
     primary_link_ = {client, std::move(close)};
   }
   ClientId NewClientId() { return next_client_id_++; }
+  // Sends the replies that are due now, and not at the end of the turn.
+  void FlushAll();
 
   // Called each 1000 / hz ms, but only once a second while nobody asks for anything and nothing is
   // under way.
@@ -138,7 +140,6 @@ class Server : public Host {
   void ScheduleFlush(Connection* connection);
   // Asks the gate, then writes.
   void FlushOne(Connection* connection);
-  void FlushAll();
   void BeforePoll();
   void UpdateClock();
   void OnTimer();
