@@ -1,6 +1,7 @@
 #include "sim/pods/guard_watch.h"
 
 #include <algorithm>
+#include <memory>
 #include <utility>
 
 #include "absl/strings/str_cat.h"
@@ -100,6 +101,16 @@ void GuardWatch::OnLost(const Pod& pod, const Grant& grant) {
   const absl::Duration age = world_.now() - request->began;
   // The pod's clock may be fast.
   if (gives_up && age >= world_.setup().release_timeout * 0.98) return;
+  // After a restore, a member that knows greater tokens may join at any time, and ends all grants.
+  // The controller shows that first.
+  const auto renews = [&](const Pod* member) {
+    const std::shared_ptr<const record::Hosting> own = pod.Metadata(), its = member->Metadata();
+    return own != nullptr && its != nullptr && its->version->cluster == own->version->cluster &&
+           its->version->content->renewed_above >= grant.token;
+  };
+  if (owners_.fault_at() != Instant::InfinitePast() &&
+      std::ranges::any_of(world_.Living(app_), renews))
+    return world_.Excuse("a member has brought greater tokens");
   world_.Break("guards-are-awaited",
                absl::StrCat(pod.name, " is healthy, and loses slot ", request->guard.slot().value,
                             " under a guard that is ", absl::FormatDuration(age), " old"));

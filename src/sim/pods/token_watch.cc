@@ -27,7 +27,7 @@ void TokenWatch::WatchControllers(int app) {
     if (metadata == nullptr) continue;
     const std::shared_ptr<const ClusterView> view = pod->machine->node()->view();
     if (view->record()->controller != view->self().id) continue;
-    const auto term = std::pair(metadata->version->cluster, metadata->version->stamp.term);
+    const auto term = std::tuple(pod, metadata->version->cluster, metadata->version->stamp.term);
     const Instant began = terms_.try_emplace(term, world_.now()).first->second;
     if (world_.now() - began <= 2 * world_.node_timeout()) NoteClocks(groups_.HeardBy(*pod));
   }

@@ -6,7 +6,7 @@
 #include <cstdint>
 #include <map>
 #include <string>
-#include <utility>
+#include <tuple>
 #include <vector>
 
 #include "clusterkit/grant.h"
@@ -51,7 +51,8 @@ class TokenWatch {
   // The greatest token that members have brought along from other groups.
   std::map<const FoundedGroup*, uint64_t> inherited_;
   Instant restored_at_ = Instant::InfinitePast();
-  std::map<std::pair<uint64_t, uint64_t>, Instant> terms_;  // When each began, by its cluster.
+  // When each term began, by its controller and cluster: a restored pod uses a term's number again.
+  std::map<std::tuple<const Pod*, uint64_t, uint64_t>, Instant> terms_;
   // Founders or a new controller have had too few right clocks to outvote the wrong one.
   bool clock_has_decided_ = false;
 };
