@@ -101,7 +101,9 @@ function(clusterkit_add_to_quick directory)
 endfunction()
 
 function(clusterkit_warnings target)
-  target_compile_options(${target} PRIVATE -Wall -Wextra -Wpedantic)
+  # The sources leave out the fields that keep their defaults.
+  target_compile_options(${target} PRIVATE -Wall -Wextra -Wpedantic -Wno-missing-field-initializers
+    $<$<CXX_COMPILER_ID:Clang>:-Wno-missing-braces>)
   if(CLUSTERKIT_WERROR)
     target_compile_options(${target} PRIVATE -Werror)
   endif()

@@ -6,19 +6,12 @@ if(CLUSTERKIT_BUILD_TESTS OR CLUSTERKIT_BUILD_EXAMPLES OR CLUSTERKIT_BUILD_BENCH
   set(programs_wanted ON)
 endif()
 
-# In the first release these were all components, so they still stand for all where tests or
-# examples need all.
 set(asked_for_all OFF)
-set(missing core wire node file uv sim)
-list(REMOVE_ITEM missing ${wanted})
 if(CLUSTERKIT_COMPONENTS STREQUAL clusterkit_all_components)
   set(asked_for_all ON)
-elseif(programs_wanted AND NOT missing AND NOT "tls" IN_LIST wanted)
-  set(asked_for_all ON)
-  list(APPEND wanted ${clusterkit_all_components})
 endif()
 
-# Nor did that release need OpenSSL. TLS is left out if OpenSSL is missing and nobody named tls.
+# TLS is left out if OpenSSL is missing and nobody named tls.
 if(asked_for_all)
   find_package(OpenSSL 3 QUIET)
   if(NOT OpenSSL_FOUND)

@@ -55,7 +55,6 @@ PUBLIC: Dict[str, str] = {
     "describe.h": "model",
     "event.h": "model",
     "fault_injection.h": "model",
-    "first_release.h": "model",
     "grant.h": "model",
     "log.h": "model",
     "message.h": "model",

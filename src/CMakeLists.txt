@@ -42,7 +42,6 @@ clusterkit_library(core
     model/voter_sets.cc
     engine/gossip/candidate.cc
     engine/gossip/failover_coordinator.cc
-    engine/gossip/failover_first_release.cc
     engine/gossip/lease_quorum.cc
     engine/gossip/vote_ledger.cc
     engine/gossip/voter_admission.cc

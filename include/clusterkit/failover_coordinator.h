@@ -7,7 +7,6 @@
 #ifndef CLUSTERKIT_FAILOVER_COORDINATOR_H_
 #define CLUSTERKIT_FAILOVER_COORDINATOR_H_
 
-#include <memory>
 #include <optional>
 #include <set>
 #include <variant>
@@ -82,12 +81,6 @@ struct ShardServed {
 
   // A primary can consent to the end of its own lease only.
   absl::Duration Longest(bool primary_consents) const;
-};
-
-// Deprecated: use ShardServed. What a candidate that is a voter itself goes by.
-struct OwnVote {
-  bool primary_answers = false;
-  bool confirmed = true;
 };
 
 struct VoteDecision {
@@ -196,62 +189,7 @@ class FailoverCoordinator {
   // No progress is remembered of other nodes than the known ones.
   bool RemembersOnly(absl::FunctionRef<bool(const NodeId&)> known) const;
 
-  // --- Of the first release ------------------------------------------------------------------
-  // A coordinator from this constructor keeps its own VoterSets. Its callers do not tell each other
-  // of open votes (Header::vote_open), so a new or restarted voter also waits until every round
-  // must be over. What has to be saved is ledger().state().
-  [[deprecated("pass VoterSets and the time")]] FailoverCoordinator(
-      const Options& options, std::optional<VoteLedgerState> ledger);
-  [[deprecated("use OnOwnProgress")]] void OnOwnStatus(const ReplicationStatus& status,
-                                                       Instant now);
-  // A template, so that `{}` means ShardServed.
-  template <typename = void>
-  [[deprecated("pass ShardServed")]] std::vector<ElectionStep> Advance(const ClusterView& view,
-                                                                       Epoch current_epoch,
-                                                                       Instant now, Rng& rng,
-                                                                       const OwnVote& own) {
-    return AdvanceWith(own, view, current_epoch, now, rng);
-  }
-  [[deprecated("pass the epoch and the progress")]] void OnStandRequest(const NodeId& primary,
-                                                                        Instant now);
-  [[deprecated("pass `anyway`")]] void OnCommand(const NodeId& primary, bool agreed, Instant until);
-  [[deprecated("pass the voter's digest")]] bool OnAck(const NodeId& voter,
-                                                       const FailoverAuthAck& ack, Instant now);
-  [[deprecated("pass the current epoch")]] void OnView(const ClusterView& view, Instant now);
-  // `gone`: the process of `replaced` is surely dead.
-  [[deprecated("pass a Promotion")]] void OnPromoted(const NodeId& replaced, bool gone);
-  // `confirms`: the voter sees this node as a voter. True if the ledger is to be saved.
-  [[deprecated("pass the heartbeat")]] bool OnVoterAnswered(const ClusterView& view,
-                                                            const Header& voter, bool confirms,
-                                                            Instant sent, Epoch current_epoch,
-                                                            Instant now);
-  // True once, when the waiting is over but for the answers of the voters.
-  [[deprecated("ask while MustHearVoters")]] bool WantsAnswers(Instant now);
-  // `confirmed`: a majority has recently seen this node as a voter.
-  [[deprecated("pass ShardServed")]] VoteDecision ConsiderVote(const ClusterView& view,
-                                                               const Header& candidate,
-                                                               const FailoverAuthRequest& request,
-                                                               bool primary_answers, bool confirmed,
-                                                               Instant now);
-  // As far as known; empty: this node may vote.
-  [[deprecated("use Abstaining")]] std::optional<absl::Duration> AbstainsFor(Instant now) const;
-
  private:
-  // What the functions of the first release need (failover_first_release.cc).
-  struct FirstRelease {
-    std::shared_ptr<VoterSets> sets;  // Null if the caller has them.
-    Epoch current_epoch;
-    Instant waits_until = Instant::InfinitePast();
-    std::optional<absl::Duration> replaced_votes_for;  // After a promotion, until the next view.
-    bool voter = false, asked = false, unsaved = false, confirmed = true;
-  };
-  std::vector<ElectionStep> AdvanceWith(const OwnVote& own, const ClusterView& view,
-                                        Epoch current_epoch, Instant now, Rng& rng);
-  FailoverCoordinator(const Options& options, std::optional<VoteLedgerState> ledger,
-                      std::shared_ptr<VoterSets> sets);
-  // Why such a caller's node must not vote now; always empty for other callers.
-  std::optional<VoteDecision> FirstReleaseRefusal(Instant now) const;
-
   struct Sibling {
     Progress progress;
     std::optional<NodeId> final_for;
@@ -349,7 +287,6 @@ class FailoverCoordinator {
   Ineligible last_ineligible_ = Ineligible::kNone;
   absl::btree_map<ShardId, FreshnessRefusal> freshness_refusals_;
   absl::btree_map<NodeId, ShardId> heard_up_to_;  // Voters that have told a part of their sets.
-  FirstRelease first_release_;
 };
 
 }  // namespace clusterkit

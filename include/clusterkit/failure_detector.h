@@ -86,9 +86,6 @@ class FailureDetector {
   // What we said to a peer may still extend its lease: we heard it directly within node_timeout,
   // and its process is not known to be gone. For how long yet, if it stays silent; zero: no.
   absl::Duration MayServeFor(const NodeId& peer, Instant now) const;
-  [[deprecated("use MayServeFor")]] bool SeemsAlive(const NodeId& peer, Instant now) const {
-    return MayServeFor(peer, now) > absl::ZeroDuration();
-  }
   // OnClosedByPeer has counted, and the peer has begun no link since.
   bool HasClosed(const NodeId& peer) const;
   // It has closed, and its address has refused two connections since. No lease of it is in use.

@@ -204,14 +204,7 @@ struct FailoverAuthAck {
   CopySet copies = {};  // The set that the voter holds for the shard.
   // How many voters the voter knows; the candidate needs a majority of that many. Only for nodes
   // that do not say whom they count (Header::voters_digest). Otherwise zero.
-  uint32_t voters = TakeCountFrom(copies);
-
-  // The first release has `voters` third. A number at that position arrives as the term of a set
-  // without a version, and no primary proposes such a set.
-  static uint32_t TakeCountFrom(CopySet& third) {
-    if (third != CopySet{third.term, 0, {}}) return 0;
-    return static_cast<uint32_t>(std::exchange(third.term, Epoch()).value);
-  }
+  uint32_t voters = 0;
   friend bool operator==(const FailoverAuthAck&, const FailoverAuthAck&) = default;
 };
 

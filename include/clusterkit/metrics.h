@@ -73,14 +73,6 @@ class CountBy {
   }
   friend bool operator==(const CountBy&, const CountBy&) = default;
 
-  // For programs that name the size which the enum had in an earlier release.
-  template <size_t kOther>
-  operator CountBy<Enum, kOther>() const {  // NOLINT(google-explicit-constructor)
-    CountBy<Enum, kOther> other;
-    for (size_t i = 0; i < kSize && i < kOther; ++i) other[static_cast<Enum>(i)] = counts_[i];
-    return other;
-  }
-
  private:
   std::array<uint64_t, kSize> counts_{};
 };
@@ -105,8 +97,6 @@ enum class FrameRefusal : uint8_t {
   kTooManyNodes,      // Options::max_nodes.
   kInjected,          // By Node::InjectFaults.
 };
-[[deprecated("use CountBy<FrameRefusal>::size")]] inline constexpr size_t kFrameRefusals =
-    internal::CountEnumerators<FrameRefusal>();
 
 // Why a frame that was to be sent was not.
 enum class FrameDrop : uint8_t {
@@ -114,8 +104,6 @@ enum class FrameDrop : uint8_t {
   kOutdated,  // It waited for the disk for so long that newer ones took its place.
   kHalted,    // Saving failed while it waited.
 };
-[[deprecated("use CountBy<FrameDrop>::size")]] inline constexpr size_t kFrameDrops =
-    internal::CountEnumerators<FrameDrop>();
 
 struct Metrics {
   struct Traffic {

@@ -21,7 +21,6 @@
 #include "clusterkit/codec.h"
 #include "clusterkit/dialect.h"
 #include "clusterkit/event_loop.h"
-#include "clusterkit/first_release.h"
 #include "clusterkit/group_handle.h"
 #include "clusterkit/metrics.h"
 #include "clusterkit/node_core.h"
@@ -46,11 +45,7 @@ class Node {
   struct Deps {
     EventLoop* loop = nullptr;
     Transport* transport = nullptr;
-    // One pointer under two names. A Codec has the address of its Dialect.
-    union {
-      Dialect* dialect = nullptr;  // A Codec, for example; see clusterkit/wire/protobuf_codec.h.
-      [[deprecated("use dialect")]] Codec* codec;
-    };
+    Dialect* dialect = nullptr;  // A Codec, for example; see clusterkit/wire/protobuf_codec.h.
     StateStore* store = nullptr;
     Observer* observer = nullptr;  // May be null.
     TraceSink* trace = nullptr;    // Null: nothing is traced.

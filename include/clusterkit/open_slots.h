@@ -44,7 +44,6 @@ class OpenSlots {
   };
 
   bool HasNoMarks() const { return marks_.empty(); }  // There may be a plan.
-  [[deprecated("use HasNoMarks")]] bool Empty() const { return HasNoMarks(); }
   size_t Count() const { return marks_.size(); }
   // nullptr: the slot is stable. Valid until the next change.
   const Mark* Find(SlotId slot) const;

@@ -3,11 +3,8 @@
 #ifndef CLUSTERKIT_PERSISTENT_STATE_H_
 #define CLUSTERKIT_PERSISTENT_STATE_H_
 
-#include <concepts>
-#include <initializer_list>
 #include <optional>
 #include <string>
-#include <utility>
 #include <vector>
 
 #include "clusterkit/copy_set.h"
@@ -80,55 +77,12 @@ struct VoterMemory {
   friend bool operator==(const VoterMemory&, const VoterMemory&) = default;
 };
 
-// The type of the deprecated VoteLedgerState::settled: a bool under its name, as in the first
-// release. The second release has the votes at that position, so it also takes a list of votes, and
-// hands the list on to VoteLedgerState::votes.
-class SettledFlag {
- public:
-  // NOLINTBEGIN(google-explicit-constructor)
-  SettledFlag() = default;
-  template <std::integral Bool>
-  SettledFlag(Bool settled) : value_(settled) {}
-  SettledFlag(std::vector<VoteRecord> votes) : votes_(std::move(votes)) {}
-  SettledFlag(std::initializer_list<VoteRecord> votes) : votes_(votes) {}
-  operator bool&() { return value_; }
-  operator bool() const { return value_; }
-  // NOLINTEND(google-explicit-constructor)
-  template <std::integral Bool>
-  SettledFlag& operator=(Bool settled) {
-    value_ = settled;
-    return *this;
-  }
-
- private:
-  friend struct VoteLedgerState;
-  bool value_ = false;
-  bool shown_ = false;  // What the library put here. Another value is the program's own.
-  std::vector<VoteRecord> votes_;
-};
-
 // All votes given, one per shard, and the epoch at or below which none is given any more.
 struct VoteLedgerState {
   Epoch floor;
-  VoterMemory voter = {};    // Without it a restart has to wait anew.
-  SettledFlag settled = {};  // Deprecated: use voter.admitted.
-  // Ascending by shard; one entry a shard.
-  std::vector<VoteRecord> votes = std::move(settled.votes_);
-
-  // `voter`, with `admitted` as the program has set it through `settled`, if it has.
-  VoterMemory GetVoter() const {
-    VoterMemory memory = voter;
-    if (settled.value_ != settled.shown_) memory.admitted = settled.value_;
-    return memory;
-  }
-  // Sets `voter`, and lets `settled` show it.
-  void SetVoter(VoterMemory memory) {
-    voter = std::move(memory);
-    settled.value_ = settled.shown_ = voter.admitted;
-  }
-  friend bool operator==(const VoteLedgerState& a, const VoteLedgerState& b) {
-    return a.floor == b.floor && a.GetVoter() == b.GetVoter() && a.votes == b.votes;
-  }
+  VoterMemory voter = {};              // Without it a restart has to wait anew.
+  std::vector<VoteRecord> votes = {};  // Ascending by shard; one entry a shard.
+  friend bool operator==(const VoteLedgerState&, const VoteLedgerState&) = default;
 };
 
 // About 100 bytes a node and its names, and the slot map. Always saved whole.

@@ -9,7 +9,6 @@
 
 #include "absl/time/time.h"
 #include "clusterkit/copy_set.h"
-#include "clusterkit/first_release.h"
 #include "clusterkit/types.h"
 
 namespace clusterkit {
@@ -28,13 +27,7 @@ struct ReplicationStatus {
   // continue or replace the copy here, not when the connection is made. Empty while the link is
   // down. Name the node that the link really leads to: a report may be under way while the role or
   // the primary changes, and one about another node says nothing of the age of the copy.
-  //
-  // `link_up` is the same member under its first name. True is taken for a link to the present
-  // primary, unless the link was up when the primary changed and was not reported down since.
-  union {
-    LinkUpFlag link_up;  // Deprecated: use linked_to.
-    std::optional<NodeId> linked_to = std::nullopt;
-  };
+  std::optional<NodeId> linked_to = std::nullopt;
   // A replica: time since the last byte arrived on the replication link, also in the report that
   // tells of its end. Without effect before the link to the present primary was up.
   absl::Duration since_last_io = absl::ZeroDuration();

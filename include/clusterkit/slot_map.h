@@ -58,9 +58,6 @@ class SlotMap {
   // claimed by their owner. Slots of the claimant that the claim leaves out stay bound but are
   // marked as no longer claimed. Returns the changes in slot order.
   std::vector<SlotRebind> ApplyClaim(const SlotClaim& claim, EpochOf config_epoch_of);
-  // The same, but slots in `keep` are never taken from their owner.
-  [[deprecated("leave those slots out of the claim")]] std::vector<SlotRebind> ApplyClaim(
-      const SlotClaim& claim, EpochOf config_epoch_of, const SlotSet& keep);
   // Whether ApplyClaim would change which slots are bound to whom, or which are unclaimed.
   bool WouldChange(const SlotClaim& claim, EpochOf config_epoch_of) const;
 

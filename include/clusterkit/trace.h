@@ -63,7 +63,6 @@ struct VoteJudged {
   Epoch last_voted;               // In this shard.
   VoteRefusal result = VoteRefusal::kNone;
   absl::Duration retry_after;
-  bool confirmed = false;  // Deprecated: go by `result`. This node is a voter and does not abstain.
 };
 
 // Is it time to stand, and have we won? Asked while the primary of a replica is not well.

@@ -93,15 +93,6 @@ class VoteLedger {
   // All but VoteLedgerState::voter.
   VoteLedgerState state() const;
 
-  // --- Of the first release ------------------------------------------------------------------
-  [[deprecated("use OnLost")]] void Withdraw(const ShardId& shard, Epoch epoch,
-                                             const NodeId& candidate) {
-    OnLost(shard, epoch, candidate);
-  }
-  // Deprecated: use VoterAdmission. The ledger only carries VoteLedgerState::settled.
-  void SetSettled(bool settled) { settled_ = settled; }
-  bool settled() const { return settled_; }
-
  private:
   struct Entry {
     Epoch epoch;
@@ -116,7 +107,6 @@ class VoteLedger {
 
   size_t max_entries_;
   Epoch floor_;
-  bool settled_ = false;
   size_t held_sets_ = 0;  // Entries with a set.
   uint64_t doubts_version_ = 0, promises_ = 0;
   Instant last_round_end_ = Instant::InfinitePast();

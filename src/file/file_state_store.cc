@@ -127,7 +127,7 @@ void FileStateStore::Impl::RecallVotes(PersistentState& state) {
   const bool recalled = synced.ok() && synced->self == state.self && synced->ledger;
   if (recalled) {
     state.ledger = std::move(synced->ledger);
-    state.ledger->SetVoter({});
+    state.ledger->voter = {};
     state.record = std::move(synced->record);
   }
   warning_ = absl::StrCat(path_, " has no record of votes, as after an edit or from Redis: this ",

@@ -166,7 +166,7 @@ void AppendLedger(const VoteLedgerState& ledger, const std::string& record, std:
   AppendPair(kLedgerFloor, absl::StrCat(ledger.floor.value), out);
   // Earlier releases refuse the 7, and so never vote by a ledger that a record has replaced.
   AppendPair(kLedgerSettled,
-             (record.empty() ? "" : "7") + std::string(LedgerSettled(ledger.GetVoter())), out);
+             (record.empty() ? "" : "7") + std::string(LedgerSettled(ledger.voter)), out);
   if (ledger.voter.former) AppendPair(kLedgerFormer, ledger.voter.former->ToHex(), out);
   AppendLostVoters(ledger.voter.lost, out);
   AppendPair(kLedger, votes.empty() ? "-" : absl::StrJoin(votes, ";"), out);

@@ -266,7 +266,6 @@ absl::Status ParsePair(std::string_view key, std::string_view value, std::string
     ledger.voter.inherits = value == "2" || value == "4" || value == "5";
     ledger.voter.provisional = value == "6";
     ledger.voter.gave_up = value == "3" || value == "5";
-    ledger.SetVoter(ledger.voter);
     return absl::OkStatus();
   }
   if (key == kLedger) {

@@ -118,15 +118,6 @@ std::vector<SlotRebind> SlotMap::ApplyClaim(const SlotClaim& claim, EpochOf conf
   return changes;
 }
 
-std::vector<SlotRebind> SlotMap::ApplyClaim(const SlotClaim& claim, EpochOf config_epoch_of,
-                                            const SlotSet& keep) {
-  SlotSet of_others = keep;
-  of_others.Remove(SlotsOf(claim.owner));
-  SlotClaim rest = claim;
-  rest.slots.Remove(of_others);
-  return ApplyClaim(rest, config_epoch_of);
-}
-
 bool SlotMap::WouldChange(const SlotClaim& claim, EpochOf config_epoch_of) const {
   return UnclaimedAfter(claim) != unclaimed_ || !TakenBy(claim, config_epoch_of).empty();
 }

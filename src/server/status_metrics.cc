@@ -167,7 +167,16 @@ std::string MetricsOf(const Metrics& node, const ServiceReport& report,
               overview.group() ? "Further failures of members that the group survives."
                                : "Further failures of nodes that safe writes survive.",
               kGauge, assessment.survives);
-  if (overview.group()) AddGroup(overview, self, page);
+  if (self.own().certificate_left_s() != 0) {
+    page.Single("clusterkit_certificate_left_seconds", "Until a TLS certificate expires.", kGauge,
+                static_cast<double>(self.own().certificate_left_s()));
+  }
+  AddOtherClusters(self.own(), page);
+  if (overview.group()) {
+    AddGroup(overview, self, page);
+    page.Add(node);
+    return page.Take();
+  }
   page.Single("clusterkit_shards", "Shards in the cluster.", kGauge, overview.shards_size());
   page.Single("clusterkit_copies_wanted", "Of each shard.", kGauge, overview.copies());
   if (self.own().copies() != 0) {
@@ -180,21 +189,14 @@ std::string MetricsOf(const Metrics& node, const ServiceReport& report,
               self.own().paused() ? 1 : 0);
   page.Single("clusterkit_requests_waiting", "Requests without an answer yet.", kGauge,
               static_cast<double>(self.own().waiting()));
-  if (!overview.group()) {
-    page.Single("clusterkit_waiters", "Reads of clients that wait for a change.", kGauge,
-                static_cast<double>(report.waiters));
-  }
+  page.Single("clusterkit_waiters", "Reads of clients that wait for a change.", kGauge,
+              static_cast<double>(report.waiters));
   if (self.own().disk_bytes() > 0) {
     page.Single("clusterkit_disk_free_bytes", "On the disk with the data.", kGauge,
                 static_cast<double>(self.own().free_bytes()));
   }
   page.Single("clusterkit_clock_error_seconds", "Of the wall clock, from 5 s on. Positive: ahead.",
               kGauge, absl::ToDoubleSeconds(report.clock_error));
-  if (self.own().certificate_left_s() != 0) {
-    page.Single("clusterkit_certificate_left_seconds", "Until a TLS certificate expires.", kGauge,
-                static_cast<double>(self.own().certificate_left_s()));
-  }
-  AddOtherClusters(self.own(), page);
   AddRequests(report, page);
   AddCopiesAndMoves(overview, assessment, roster, page);
   AddLedShards(overview, roster, page);

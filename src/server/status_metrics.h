@@ -11,8 +11,7 @@
 
 namespace clusterkit {
 
-// The metrics of the node, and those of its service or group. Release 0.3 has exported the
-// metrics of a service for a group too, so those stay.
+// The metrics of the node, and those of its service or group.
 std::string MetricsOf(const Metrics& node, const ServiceReport& report,
                       const ops::Overview& overview);
 

@@ -90,6 +90,7 @@ class Workers(OperatedTest):
                          r"(\S+:\d+ +\w{8} +\S+ +online +546[12] +(controller|voter|-)\n){3}\n")
         self.assertEqual(get(http, "/readyz")[0], 200)
         self.assertIn("clusterkit_survives 1", get(http, "/metrics")[1])
+        self.assertNotRegex(get(http, "/metrics")[1], "clusterkit_(shard|copies|request|local)")
         self.assertEqual(get(http, "/")[0], 200)
         for command in (["handover"], ["pause"], ["rebalance"], ["backup", "folder"]):
             done = self.ctl(ports[0], *command)

@@ -233,8 +233,6 @@ class CandidateIsYoung : public Checker {
   struct Copy {
     Progress progress;
     absl::Duration age;
-    // For callers of a Checkers::Truth of the first release.
-    operator Progress() const { return progress; }  // NOLINT(google-explicit-constructor)
   };
   // `own`: what its data really is, not what it says. `left`: what the primary has that asked for
   // a successor; empty: nobody asked.
@@ -330,26 +328,11 @@ class ForgottenStay : public Checker {
   std::map<std::pair<NodeId, NodeId>, Ban> bans_;
 };
 
-template <typename Fn>
-concept TellsProgress =
-    std::same_as<std::decay_t<std::invoke_result_t<Fn&, const Name&>>, Progress>;
-
 // All of them on a cluster.
 class Checkers {
  public:
   // What a node's data really is; null: what rests on it is not checked.
-  struct Truth : std::function<CandidateIsYoung::Copy(const Name&)> {
-    using function::function;
-    // NOLINTBEGIN(google-explicit-constructor)
-    Truth(function of) : function(std::move(of)) {}
-    // Deprecated: from a function that tells only the progress. No copy is too old then.
-    template <TellsProgress Fn>
-    Truth(Fn progress_of) {
-      const std::function<Progress(const Name&)> of = std::move(progress_of);
-      if (of) *this = [of](const Name& name) { return CandidateIsYoung::Copy{of(name), {}}; };
-    }
-    // NOLINTEND(google-explicit-constructor)
-  };
+  using Truth = std::function<CandidateIsYoung::Copy(const Name&)>;
 
   // Both must live until the cluster is not advanced any more. Before the first node is added.
   void Attach(Cluster& cluster, Truth truth = nullptr);
@@ -364,10 +347,6 @@ class Checkers {
   void AfterAction(const Command& action);
   // From now on `forget` excuses nothing.
   void ReportKnownDefects() { excuses_known_defects_ = false; }
-  // From now on two nodes may serve a slot.
-  [[deprecated("use BeforeAction")]] void ExcuseDoubleServing() { one_server.Excuse(); }
-  // The node was given an old state file. Who wins and who serves is not checked any more.
-  [[deprecated("use AfterAction")]] void OnRestored(const Name& name);
 
   Violations violations() const;
   std::vector<const Checker*> all() const;

@@ -94,7 +94,6 @@ void Acceptor::TraceVote(const NodeId& candidate, const ShardId& shard, const Pr
   judged.progress = progress;
   if (const NodeView* primary = View().Find(request.primary)) judged.primary = primary->health;
   judged.primary_answers = detector_.MayServeFor(request.primary, now_) > absl::ZeroDuration();
-  judged.confirmed = View().IsVoter(table_.self_id()) && !voters_.coordinator().MustHearVoters();
   judged.last_voted = last_voted;
   judged.result = decision.refusal;
   judged.retry_after = decision.retry_after;

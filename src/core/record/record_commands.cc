@@ -86,7 +86,7 @@ absl::Status RecordDecider::Reset(ResetMode mode) {
   const ShardId before = self().shard;
   platform_.role.Reset(mode, [] {});
   if (self().shard == before) platform_.role.FoundShard();
-  ledger_->SetVoter({});
+  ledger_->voter = {};
   if (mode == ResetMode::kHard) ledger_.reset();
   reset_ = true;
   return absl::OkStatus();

@@ -166,7 +166,6 @@ std::vector<ElectionStep> FailoverCoordinator::Resign(const ClusterView& view) {
 std::vector<ElectionStep> FailoverCoordinator::Advance(const ClusterView& view, Epoch current_epoch,
                                                        Instant now, Rng& rng,
                                                        const ShardServed& served) {
-  if (first_release_.sets != nullptr) first_release_.sets->Follow(view);
   std::vector<ElectionStep> steps;
   const NodeView& self = view.self();
   const NodeView* primary =
@@ -296,7 +295,6 @@ VoteRefusal FailoverCoordinator::VoteForSelf(const ClusterView& view,
     round.refusals.emplace(self, retry_after);
     return reason;
   };
-  if (const auto why = FirstReleaseRefusal(now)) return refuse(why->refusal, why->retry_after);
   if (MustHearVoters()) return refuse(VoteRefusal::kAbstaining, options_->RankUnit());
   const absl::Duration serves = served.Longest(request.primary_consents);
   if (serves > absl::ZeroDuration()) return refuse(VoteRefusal::kPrimaryAnswers, serves);

@@ -26,9 +26,7 @@ FailoverCoordinator::FailoverCoordinator(const Options& options, const VoterSets
     : options_(&options),
       sets_(&sets),
       ledger_(OrNone(ledger), options.max_nodes, now + SurelyOver(kLongestRound)),
-      admission_(sets, OrNone(ledger).GetVoter()) {
-  ledger_.SetSettled(false);  // `admission_` knows.
-}
+      admission_(sets, OrNone(ledger).voter) {}
 
 bool FailoverCoordinator::OnView(const ClusterView& view, Epoch current_epoch, Instant now) {
   for (const VoteRecord& vote : ledger_.OpenRounds(now)) {
@@ -106,7 +104,7 @@ std::optional<ShardId> FailoverCoordinator::HeardUpTo(const NodeId& voter) const
 
 VoteLedgerState FailoverCoordinator::state() const {
   VoteLedgerState state = ledger_.state();
-  state.SetVoter(admission_.memory());
+  state.voter = admission_.memory();
   return state;
 }
 
@@ -183,7 +181,6 @@ VoteDecision FailoverCoordinator::ConsiderVote(const ClusterView& view, const He
   const ShardId& shard = candidate.shard;
   if (!view.IsVoter(view.self().id)) return {VoteRefusal::kNotVoter, {}, {}};
   if (request.round > kLongestRound) return {VoteRefusal::kRoundTooLong, {}, {}};
-  if (const auto why = FirstReleaseRefusal(now)) return *why;
   if (MustHearVoters()) return {VoteRefusal::kAbstaining, options_->RankUnit(), {}};
 
   const NodeView* node = view.Find(candidate.sender);

@@ -8,10 +8,7 @@
 namespace clusterkit {
 
 VoteLedger::VoteLedger(VoteLedgerState state, size_t max_entries, Instant rounds_end)
-    : max_entries_(max_entries),
-      floor_(state.floor),
-      settled_(state.settled && state.GetVoter().admitted),
-      last_round_end_(rounds_end) {
+    : max_entries_(max_entries), floor_(state.floor), last_round_end_(rounds_end) {
   for (const VoteRecord& vote : state.votes) {
     Entry& entry = entries_[vote.shard];
     entry = {vote.epoch, vote.candidate, rounds_end, vote.copies, vote.doubt};
@@ -222,7 +219,6 @@ void VoteLedger::RaiseFloor(Epoch floor) { floor_ = std::max(floor_, floor); }
 VoteLedgerState VoteLedger::state() const {
   VoteLedgerState state;
   state.floor = floor_;
-  state.settled = settled_;
   for (const auto& [shard, entry] : entries_) {
     state.votes.push_back(RecordOf(shard, entry));
     state.votes.back().doubt = entry.doubt;

@@ -14,11 +14,6 @@ bool OwnCopy::OnReport(const ReplicationStatus& status, const std::optional<Node
   const bool linked_before = Replicates(primary);
   const bool progressed = status.progress != status_.progress;
   status_ = status;
-  if (status.linked_to != LinkUpFlag::kUnnamed) {
-    old_link_up_ = false;
-  } else {
-    status_.linked_to = old_link_up_ ? std::nullopt : primary;
-  }
   reported_ = true;
   const bool linked = Replicates(primary);
   const bool broke = linked_before && !linked;
@@ -38,7 +33,6 @@ bool OwnCopy::OnReport(const ReplicationStatus& status, const std::optional<Node
 
 void OwnCopy::OnNewRole(bool data_kept) {
   // Until the link to the new primary is up nobody knows what this copy lacks.
-  old_link_up_ = old_link_up_ || status_.linked_to.has_value();
   status_.linked_to.reset();
   if (!data_kept) status_.progress = Progress{};
   told_final_ = false;

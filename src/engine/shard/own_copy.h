@@ -49,9 +49,6 @@ class OwnCopy {
   ReplicationStatus status_;
   bool reported_ = false;
   bool told_final_ = false;
-  // The link to a former primary has not been reported down. A report that names nobody may be
-  // about that link.
-  bool old_link_up_ = false;
   Instant current_at_ = Instant::InfinitePast();
   Instant slept_at_ = Instant::InfinitePast();
   Instant woke_at_ = Instant::InfinitePast();

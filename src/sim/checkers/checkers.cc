@@ -225,13 +225,6 @@ void Checkers::AfterAction(const Command& action) {
   }
 }
 
-void Checkers::OnRestored(const Name& name) {
-  if (const std::optional<PersistentState> disk = cluster_->DiskOf(name))
-    OnRestored(*disk, cluster_->DiskIdentityOf(name));
-  one_winner.Excuse();
-  one_server.Excuse();
-}
-
 void Checkers::OnRestored(const PersistentState& state, uint64_t disk_identity) {
   const auto last = saved_.find(state.self);
   if (last == saved_.end() || last->second == state) return;
