@@ -8,6 +8,7 @@ target_link_libraries(sim_speed PRIVATE clusterkit::sim absl::str_format)
 clusterkit_warnings(sim_speed)
 
 add_executable(lossy_week lossy_week.cc)
+target_include_directories(lossy_week PRIVATE ${PROJECT_SOURCE_DIR}/src)
 target_link_libraries(lossy_week PRIVATE clusterkit::sim)
 clusterkit_warnings(lossy_week)
 

@@ -11,7 +11,7 @@
 
 #include "absl/strings/numbers.h"
 #include "clusterkit/sim/cluster.h"
-#include "clusterkit/sim/data_plane.h"
+#include "sim/data_plane.h"
 
 int main(int argc, char** argv) {
   using clusterkit::ElectionEnded;

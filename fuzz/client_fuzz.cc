@@ -10,8 +10,8 @@
 
 #include "base/check.h"
 #include "clusterkit/client_core.h"
-#include "clusterkit/framed_stream.h"
-#include "clusterkit/wire/client_codec.h"
+#include "wire/client_codec.h"
+#include "wire/framed_stream.h"
 
 namespace clusterkit {
 namespace {

@@ -6,8 +6,8 @@
 #include <string>
 #include <string_view>
 
-#include "clusterkit/file/nodes_conf.h"
 #include "file/checksum.h"
+#include "file/nodes_conf.h"
 
 namespace {
 

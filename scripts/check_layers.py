@@ -84,7 +84,6 @@ PUBLIC: Dict[str, str] = {
     "codec.h": "port",
     "dialect.h": "port",
     "event_loop.h": "port",
-    "framed_stream.h": "port",
     "framing.h": "port",
     "observer.h": "port",
     "secure_channel.h": "port",

@@ -4,8 +4,8 @@
 #include <utility>
 
 #include "base/check.h"
-#include "clusterkit/file/nodes_conf.h"
 #include "clusterkit/wire/protobuf_codec.h"
+#include "file/nodes_conf.h"
 
 namespace clusterkit::fuzz {
 namespace {

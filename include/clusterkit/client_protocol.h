@@ -1,5 +1,5 @@
 // What a client and a node of a service say to each other, as plain values. The fields mean what
-// they do in proto/clusterkit/v1/client.proto; wire/client_codec.h turns them into bytes.
+// they do in proto/clusterkit/v1/client.proto.
 
 #ifndef CLUSTERKIT_CLIENT_PROTOCOL_H_
 #define CLUSTERKIT_CLIENT_PROTOCOL_H_

@@ -1,4 +1,4 @@
-#include "clusterkit/client/connection.h"
+#include "client/connection.h"
 
 #include <netdb.h>
 #include <netinet/in.h>

@@ -6,7 +6,7 @@
 
 #include "base/status_macros.h"
 #include "clusterkit/options.h"
-#include "clusterkit/wire/client_codec.h"
+#include "wire/client_codec.h"
 
 namespace clusterkit::client {
 namespace {

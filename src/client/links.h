@@ -11,9 +11,9 @@
 
 #include "clusterkit/client/client.h"
 #include "clusterkit/client_protocol.h"
-#include "clusterkit/framed_stream.h"
 #include "clusterkit/uv/uv.h"
 #include "uv/later.h"
+#include "wire/framed_stream.h"
 
 namespace clusterkit::client {
 

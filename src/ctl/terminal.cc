@@ -11,7 +11,7 @@
 #include "absl/strings/str_cat.h"
 #include "absl/time/clock.h"
 #include "base/status_macros.h"
-#include "clusterkit/client/connection.h"
+#include "client/connection.h"
 #include "clusterkit/file/backup.h"
 #include "commands/commands.h"
 

@@ -1,6 +1,6 @@
 # State stores: a file in Redis's nodes.conf format, and memory. Backups.
 clusterkit_library(file
-  INTERNAL_API file/files.h
+  INTERNAL_API file/files.h file/nodes_conf.h
   SOURCES
     backup_format.cc
     backup_reader.cc

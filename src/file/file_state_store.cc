@@ -7,8 +7,8 @@
 
 #include "absl/strings/str_cat.h"
 #include "base/status_macros.h"
-#include "clusterkit/file/nodes_conf.h"
 #include "file/files.h"
+#include "file/nodes_conf.h"
 #include "file/nodes_conf_edits.h"
 #include "file/nodes_conf_text.h"
 #include "os/private_files.h"

@@ -10,8 +10,8 @@
 #include "absl/strings/str_split.h"
 #include "base/status_macros.h"
 #include "base/strings.h"
-#include "clusterkit/file/nodes_conf.h"
 #include "file/checksum.h"
+#include "file/nodes_conf.h"
 #include "file/nodes_conf_parser.h"
 #include "file/nodes_conf_text.h"
 

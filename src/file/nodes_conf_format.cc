@@ -8,8 +8,8 @@
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_join.h"
 #include "base/strings.h"
-#include "clusterkit/file/nodes_conf.h"
 #include "file/checksum.h"
+#include "file/nodes_conf.h"
 #include "file/nodes_conf_text.h"
 
 namespace clusterkit::file {

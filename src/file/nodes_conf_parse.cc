@@ -7,8 +7,8 @@
 #include "absl/strings/str_cat.h"
 #include "base/status_macros.h"
 #include "base/strings.h"
-#include "clusterkit/file/nodes_conf.h"
 #include "clusterkit/node_details.h"
+#include "file/nodes_conf.h"
 #include "file/nodes_conf_parser.h"
 #include "file/nodes_conf_text.h"
 

@@ -15,11 +15,11 @@
 
 #include "absl/status/status.h"
 #include "absl/status/statusor.h"
-#include "clusterkit/framed_stream.h"
 #include "clusterkit/server/server.h"
 #include "clusterkit/time.h"
 #include "clusterkit/uv/uv.h"
 #include "server_core/framed_port.h"
+#include "wire/framed_stream.h"
 
 namespace clusterkit {
 

@@ -4,7 +4,7 @@
 #include <string>
 #include <utility>
 
-#include "clusterkit/wire/client_codec.h"
+#include "wire/client_codec.h"
 
 namespace clusterkit {
 namespace {

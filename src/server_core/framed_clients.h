@@ -7,8 +7,8 @@
 #include <string_view>
 
 #include "clusterkit/server/server.h"
-#include "clusterkit/service/client_gateway.h"
 #include "server_core/framed_port.h"
+#include "service/requests/client_gateway.h"
 
 namespace clusterkit {
 

@@ -7,8 +7,8 @@
 #include <string_view>
 
 #include "absl/status/status.h"
-#include "clusterkit/framed_stream.h"
 #include "clusterkit/types.h"
+#include "wire/framed_stream.h"
 
 namespace clusterkit {
 

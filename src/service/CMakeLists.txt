@@ -1,6 +1,7 @@
 # The data plane of a replicated service, on top of a node.
 clusterkit_library(service
   INTERNAL_API service/copy/bookmark.h service/requests/traffic.h
+    service/requests/client_gateway.h
     service/copy/call_notes.h service/copy/harmful_calls.h
     service/single/founding.h service/single/shared_listener.h
   SOURCES

@@ -1,6 +1,6 @@
 # Virtual network, disk and time, and a cluster of nodes on them.
 clusterkit_library(sim
-  INTERNAL_API sim/campaign/campaign_main.h
+  INTERNAL_API sim/campaign/campaign_main.h sim/data_plane.h sim/history.h
   SOURCES
     ballast.cc
     campaign/actions.cc

@@ -1,4 +1,4 @@
-#include "clusterkit/sim/data_plane.h"
+#include "sim/data_plane.h"
 
 #include <algorithm>
 #include <cstdint>

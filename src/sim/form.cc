@@ -10,8 +10,8 @@
 #include "clusterkit/describe.h"
 #include "clusterkit/random.h"
 #include "clusterkit/sim/cluster.h"
-#include "clusterkit/sim/data_plane.h"
 #include "sim/addresses.h"
+#include "sim/data_plane.h"
 
 namespace clusterkit::sim {
 namespace {

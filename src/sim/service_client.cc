@@ -5,8 +5,8 @@
 
 #include "base/check.h"
 #include "base/status_macros.h"
-#include "clusterkit/wire/client_codec.h"
 #include "sim/addresses.h"
+#include "wire/client_codec.h"
 
 namespace clusterkit::sim {
 

@@ -8,7 +8,7 @@
 
 #include "clusterkit/service/state_machine.h"
 #include "clusterkit/sim/checker.h"
-#include "clusterkit/sim/history.h"
+#include "sim/history.h"
 
 namespace clusterkit::sim {
 

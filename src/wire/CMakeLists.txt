@@ -20,6 +20,7 @@ set_source_files_properties(${generated_root}/clusterkit/v1/client.pb.cc PROPERT
   SKIP_UNITY_BUILD_INCLUSION ON)
 
 clusterkit_library(wire
+  INTERNAL_API wire/client_codec.h
   SOURCES
     client_codec.cc
     decode.cc

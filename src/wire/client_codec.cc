@@ -1,4 +1,4 @@
-#include "clusterkit/wire/client_codec.h"
+#include "wire/client_codec.h"
 
 #include <google/protobuf/arena.h>
 #include <google/protobuf/io/coded_stream.h>

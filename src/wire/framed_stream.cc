@@ -1,4 +1,4 @@
-#include "clusterkit/framed_stream.h"
+#include "wire/framed_stream.h"
 
 #include <algorithm>
 #include <utility>

@@ -12,8 +12,8 @@
 
 #include "absl/strings/match.h"
 #include "clusterkit/random.h"
-#include "clusterkit/wire/client_codec.h"
 #include "support/catch.h"
+#include "wire/client_codec.h"
 
 namespace clusterkit::client {
 namespace {

@@ -9,8 +9,8 @@
 #include <utility>
 
 #include "absl/strings/match.h"
+#include "client/connection.h"
 #include "client/pki.h"
-#include "clusterkit/client/connection.h"
 #include "contract/raw_socket.h"
 #include "server/line_clients.h"
 #include "support/catch.h"

@@ -13,9 +13,9 @@
 #include <string>
 #include <utility>
 
-#include "clusterkit/file/nodes_conf.h"
 #include "contract/state_store_contract.h"
 #include "contract/temp_dir.h"
+#include "file/nodes_conf.h"
 #include "support/catch.h"
 
 namespace clusterkit {

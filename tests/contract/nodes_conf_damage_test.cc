@@ -3,7 +3,7 @@
 #include <string>
 #include <vector>
 
-#include "clusterkit/file/nodes_conf.h"
+#include "file/nodes_conf.h"
 #include "file/nodes_conf_text.h"
 #include "support/catch.h"
 

@@ -10,9 +10,9 @@
 #include <vector>
 
 #include "absl/strings/match.h"
-#include "clusterkit/file/nodes_conf.h"
 #include "contract/raw_socket.h"
 #include "contract/temp_dir.h"
+#include "file/nodes_conf.h"
 #include "support/catch.h"
 
 namespace clusterkit {

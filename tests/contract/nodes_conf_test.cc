@@ -1,6 +1,6 @@
 // The state file's text: what we write, what we read of Redis's and Valkey's.
 
-#include "clusterkit/file/nodes_conf.h"
+#include "file/nodes_conf.h"
 
 #include <optional>
 #include <string>

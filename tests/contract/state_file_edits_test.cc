@@ -9,9 +9,9 @@
 
 #include "absl/strings/str_replace.h"
 #include "clusterkit/file/file_state_store.h"
-#include "clusterkit/file/nodes_conf.h"
 #include "contract/temp_dir.h"
 #include "file/files.h"
+#include "file/nodes_conf.h"
 #include "support/catch.h"
 #include "support/view_builder.h"
 

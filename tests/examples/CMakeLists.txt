@@ -5,6 +5,7 @@ clusterkit_test(custom_transport_test LABEL contract
 set_property(TEST custom_transport_test APPEND PROPERTY LABELS examples)
 
 add_executable(check_history check_history.cc)
+target_include_directories(check_history PRIVATE ${PROJECT_SOURCE_DIR}/src)
 target_link_libraries(check_history PRIVATE clusterkit::sim)
 clusterkit_warnings(check_history)
 

@@ -9,7 +9,7 @@
 #include <map>
 #include <string>
 
-#include "clusterkit/sim/history.h"
+#include "sim/history.h"
 
 int main(int argc, char** argv) {
   constexpr char kUsage[] = "usage: check_history < HISTORY\n";

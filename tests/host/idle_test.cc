@@ -6,11 +6,11 @@
 #include <string>
 #include <tuple>
 
-#include "clusterkit/client/connection.h"
-#include "clusterkit/wire/client_codec.h"
+#include "client/connection.h"
 #include "host/hosts.h"
 #include "server/framed_connections.h"
 #include "support/certificates.h"
+#include "wire/client_codec.h"
 
 namespace clusterkit::hosts {
 namespace {

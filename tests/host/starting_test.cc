@@ -9,7 +9,7 @@
 
 #include "absl/strings/ascii.h"
 #include "absl/strings/match.h"
-#include "clusterkit/client/connection.h"
+#include "client/connection.h"
 #include "host/failing_calls.h"
 #include "host/hosts.h"
 #include "support/certificates.h"

@@ -7,7 +7,7 @@
 #include "clusterkit/random.h"
 #include "clusterkit/redis/bus_dialect.h"
 #include "clusterkit/sim/cluster.h"
-#include "clusterkit/sim/data_plane.h"
+#include "sim/data_plane.h"
 #include "support/catch.h"
 
 namespace clusterkit::sim {

@@ -19,8 +19,8 @@
 #include "clusterkit/sim/checkers.h"
 #include "clusterkit/sim/cluster.h"
 #include "clusterkit/sim/command.h"
-#include "clusterkit/sim/data_plane.h"
 #include "scenarios/script.h"
+#include "sim/data_plane.h"
 
 namespace clusterkit::scenario {
 

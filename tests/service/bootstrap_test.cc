@@ -6,9 +6,9 @@
 #include <vector>
 
 #include "absl/strings/match.h"
-#include "clusterkit/service/client_gateway.h"
 #include "node/bootstrap/seeds.h"
 #include "service/deployed.h"
+#include "service/requests/client_gateway.h"
 #include "sim/servers/operator.h"
 #include "support/catch.h"
 

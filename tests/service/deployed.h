@@ -19,9 +19,9 @@
 #include <variant>
 
 #include "absl/strings/str_cat.h"
-#include "clusterkit/sim/history.h"
 #include "service/text_machine.h"
 #include "sim/ballast.h"
+#include "sim/history.h"
 #include "sim/servers/deployment.h"
 #include "sim/servers/rest.h"
 #include "support/catch.h"

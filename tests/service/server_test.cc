@@ -21,7 +21,6 @@
 
 #include "absl/strings/match.h"
 #include "absl/strings/str_cat.h"
-#include "clusterkit/framed_stream.h"
 #include "clusterkit/uv/uv.h"
 #include "contract/raw_socket.h"
 #include "contract/temp_dir.h"
@@ -30,6 +29,7 @@
 #include "service/text_machine.h"
 #include "support/catch.h"
 #include "uv/blocking_threads.h"
+#include "wire/framed_stream.h"
 
 namespace clusterkit {
 namespace {

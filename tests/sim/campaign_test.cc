@@ -11,7 +11,7 @@
 
 #include "absl/strings/str_cat.h"
 
-#include "clusterkit/sim/data_plane.h"
+#include "sim/data_plane.h"
 #include "support/catch.h"
 #include "support/sanitized.h"
 

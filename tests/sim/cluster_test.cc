@@ -6,7 +6,7 @@
 #include <vector>
 
 #include "clusterkit/sim/checkers.h"
-#include "clusterkit/sim/data_plane.h"
+#include "sim/data_plane.h"
 #include "support/catch.h"
 
 namespace clusterkit::sim {

@@ -5,8 +5,8 @@
 
 #include "clusterkit/sim/actions.h"
 #include "clusterkit/sim/campaign.h"
-#include "clusterkit/sim/data_plane.h"
 #include "sim/campaign/known_limits.h"
+#include "sim/data_plane.h"
 #include "support/catch.h"
 
 namespace clusterkit::sim {

@@ -4,7 +4,7 @@
 #include <string>
 
 #include "clusterkit/sim/actions.h"
-#include "clusterkit/sim/data_plane.h"
+#include "sim/data_plane.h"
 #include "support/catch.h"
 
 namespace clusterkit::sim {

@@ -1,6 +1,6 @@
 // Whether what clients heard could have come from a single machine.
 
-#include "clusterkit/sim/history.h"
+#include "sim/history.h"
 
 #include "support/catch.h"
 

@@ -8,7 +8,7 @@
 #include "clusterkit/describe.h"
 #include "clusterkit/sim/campaign.h"
 #include "clusterkit/sim/cluster.h"
-#include "clusterkit/sim/data_plane.h"
+#include "sim/data_plane.h"
 #include "support/catch.h"
 
 namespace clusterkit::sim {

@@ -10,9 +10,9 @@
 
 #include "clusterkit/random.h"
 #include "clusterkit/sim/cluster.h"
-#include "clusterkit/sim/data_plane.h"
 #include "engine/record/note.h"
 #include "sim/campaign/losses.h"
+#include "sim/data_plane.h"
 #include "support/catch.h"
 
 namespace clusterkit::sim {

@@ -12,9 +12,9 @@
 #include <vector>
 
 #include "clusterkit/sim/cluster.h"
-#include "clusterkit/sim/data_plane.h"
 #include "core/record/metadata_replication.h"
 #include "engine/record/note.h"
+#include "sim/data_plane.h"
 #include "sim/zones.h"
 #include "support/catch.h"
 

@@ -11,9 +11,9 @@
 #include <vector>
 
 #include "clusterkit/sim/cluster.h"
-#include "clusterkit/sim/data_plane.h"
 #include "clusterkit/wire/protobuf_codec.h"
 #include "engine/record/note.h"
+#include "sim/data_plane.h"
 #include "sim/zones.h"
 #include "support/catch.h"
 

@@ -8,9 +8,9 @@
 #include <string>
 
 #include "absl/strings/escaping.h"
-#include "clusterkit/framed_stream.h"
-#include "clusterkit/wire/client_codec.h"
 #include "support/catch.h"
+#include "wire/client_codec.h"
+#include "wire/framed_stream.h"
 
 namespace clusterkit::client {
 namespace {

@@ -1,4 +1,4 @@
-#include "clusterkit/service/client_gateway.h"
+#include "service/requests/client_gateway.h"
 
 #include <algorithm>
 #include <string>

@@ -13,7 +13,6 @@
 #include "clusterkit/sim/actions.h"
 #include "clusterkit/sim/campaign.h"
 #include "clusterkit/sim/command.h"
-#include "clusterkit/sim/data_plane.h"
 #include "sim/campaign/drill.h"
 #include "sim/campaign/healing.h"
 #include "sim/campaign/known_limits.h"
@@ -22,6 +21,7 @@
 #include "sim/campaign/setup.h"
 #include "sim/campaign/sleeps.h"
 #include "sim/campaign/strikes.h"
+#include "sim/data_plane.h"
 #include "sim/pods/setup.h"
 #include "sim/servers/setup.h"
 

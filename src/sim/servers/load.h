@@ -12,8 +12,8 @@
 #include <set>
 #include <vector>
 
-#include "clusterkit/sim/history.h"
 #include "clusterkit/sim/servers.h"
+#include "sim/history.h"
 #include "sim/servers/record_watch.h"
 #include "sim/service_client.h"
 

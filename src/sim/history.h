@@ -1,8 +1,8 @@
 // What clients sent and heard, and whether it could have come from a single machine that does one
 // thing after the other.
 
-#ifndef CLUSTERKIT_SIM_HISTORY_H_
-#define CLUSTERKIT_SIM_HISTORY_H_
+#ifndef CLUSTERKIT_SRC_SIM_HISTORY_H_
+#define CLUSTERKIT_SRC_SIM_HISTORY_H_
 
 #include <cstddef>
 #include <functional>
@@ -53,4 +53,4 @@ class History {
 
 }  // namespace clusterkit::sim
 
-#endif  // CLUSTERKIT_SIM_HISTORY_H_
+#endif  // CLUSTERKIT_SRC_SIM_HISTORY_H_

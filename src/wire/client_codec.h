@@ -1,7 +1,7 @@
 // The messages of client_protocol.h as Protocol Buffers. Any thread may call these functions.
 
-#ifndef CLUSTERKIT_WIRE_CLIENT_CODEC_H_
-#define CLUSTERKIT_WIRE_CLIENT_CODEC_H_
+#ifndef CLUSTERKIT_SRC_WIRE_CLIENT_CODEC_H_
+#define CLUSTERKIT_SRC_WIRE_CLIENT_CODEC_H_
 
 #include <string>
 #include <string_view>
@@ -22,4 +22,4 @@ absl::StatusOr<Answers> DecodeAnswers(std::string_view frame);
 
 }  // namespace clusterkit::client
 
-#endif  // CLUSTERKIT_WIRE_CLIENT_CODEC_H_
+#endif  // CLUSTERKIT_SRC_WIRE_CLIENT_CODEC_H_

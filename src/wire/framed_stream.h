@@ -2,8 +2,8 @@
 // answers it, perhaps a TLS handshake, and then frames as in framing.h.
 // docs/internals/wire_format.md has the bytes.
 
-#ifndef CLUSTERKIT_FRAMED_STREAM_H_
-#define CLUSTERKIT_FRAMED_STREAM_H_
+#ifndef CLUSTERKIT_SRC_WIRE_FRAMED_STREAM_H_
+#define CLUSTERKIT_SRC_WIRE_FRAMED_STREAM_H_
 
 #include <cstddef>
 #include <cstdint>
@@ -84,4 +84,4 @@ class FramedStream {
 
 }  // namespace clusterkit
 
-#endif  // CLUSTERKIT_FRAMED_STREAM_H_
+#endif  // CLUSTERKIT_SRC_WIRE_FRAMED_STREAM_H_

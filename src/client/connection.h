@@ -6,8 +6,8 @@
 //   if (absl::Status sent = (*connection)->Send(frame); !sent.ok()) return sent;
 //   absl::StatusOr<std::string> answer = (*connection)->Receive(timeout);
 
-#ifndef CLUSTERKIT_CLIENT_CONNECTION_H_
-#define CLUSTERKIT_CLIENT_CONNECTION_H_
+#ifndef CLUSTERKIT_SRC_CLIENT_CONNECTION_H_
+#define CLUSTERKIT_SRC_CLIENT_CONNECTION_H_
 
 #include <memory>
 #include <string>
@@ -16,9 +16,9 @@
 #include "absl/status/status.h"
 #include "absl/status/statusor.h"
 #include "absl/time/time.h"
-#include "clusterkit/framed_stream.h"
 #include "clusterkit/secure_channel.h"
 #include "clusterkit/types.h"
+#include "wire/framed_stream.h"
 
 namespace clusterkit::client {
 
@@ -49,4 +49,4 @@ class Connection {
 
 }  // namespace clusterkit::client
 
-#endif  // CLUSTERKIT_CLIENT_CONNECTION_H_
+#endif  // CLUSTERKIT_SRC_CLIENT_CONNECTION_H_

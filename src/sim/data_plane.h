@@ -11,8 +11,8 @@
 // Its own promises: writes-kept, no failover loses a write that Redis would keep; and
 // safe-writes-kept, the owner of a slot has every safe write that was acknowledged for the slot.
 
-#ifndef CLUSTERKIT_SIM_DATA_PLANE_H_
-#define CLUSTERKIT_SIM_DATA_PLANE_H_
+#ifndef CLUSTERKIT_SRC_SIM_DATA_PLANE_H_
+#define CLUSTERKIT_SRC_SIM_DATA_PLANE_H_
 
 #include <memory>
 #include <optional>
@@ -77,4 +77,4 @@ class DataPlane : public Workload {
 
 }  // namespace clusterkit::sim
 
-#endif  // CLUSTERKIT_SIM_DATA_PLANE_H_
+#endif  // CLUSTERKIT_SRC_SIM_DATA_PLANE_H_

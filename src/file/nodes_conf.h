@@ -1,7 +1,7 @@
 // The text of the state file, without the file.
 
-#ifndef CLUSTERKIT_FILE_NODES_CONF_H_
-#define CLUSTERKIT_FILE_NODES_CONF_H_
+#ifndef CLUSTERKIT_SRC_FILE_NODES_CONF_H_
+#define CLUSTERKIT_SRC_FILE_NODES_CONF_H_
 
 #include <string>
 #include <string_view>
@@ -21,4 +21,4 @@ absl::StatusOr<PersistentState> ParseNodesConf(std::string_view text);
 
 }  // namespace clusterkit
 
-#endif  // CLUSTERKIT_FILE_NODES_CONF_H_
+#endif  // CLUSTERKIT_SRC_FILE_NODES_CONF_H_

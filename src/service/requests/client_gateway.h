@@ -1,8 +1,8 @@
 // The node's end of the protocol that clusterkit::Client speaks, without sockets or encoding: it
 // hands requests to a Service, and gathers the answers into frames. A Server has one inside.
 
-#ifndef CLUSTERKIT_SERVICE_CLIENT_GATEWAY_H_
-#define CLUSTERKIT_SERVICE_CLIENT_GATEWAY_H_
+#ifndef CLUSTERKIT_SRC_SERVICE_REQUESTS_CLIENT_GATEWAY_H_
+#define CLUSTERKIT_SRC_SERVICE_REQUESTS_CLIENT_GATEWAY_H_
 
 #include <cstddef>
 #include <cstdint>
@@ -135,4 +135,4 @@ class ClientGateway {
 
 }  // namespace clusterkit
 
-#endif  // CLUSTERKIT_SERVICE_CLIENT_GATEWAY_H_
+#endif  // CLUSTERKIT_SRC_SERVICE_REQUESTS_CLIENT_GATEWAY_H_
