@@ -12,7 +12,6 @@
 #include <iostream>
 #include <map>
 
-#include "absl/strings/ascii.h"
 #include "absl/strings/match.h"
 #include "absl/strings/str_split.h"
 #include "absl/time/clock.h"
@@ -97,11 +96,9 @@ class Api : public counters::Counters::CallbackService {
   ck::Client& client_;
 };
 
-bool HasRevocationList(std::string pem) {
-  // The library also reads UTF-16 and byte order marks, which only add such bytes.
-  std::erase_if(pem, [](unsigned char c) { return c == 0 || !absl::ascii_isascii(c); });
+bool HasRevocationList(const std::string& pem) {
   for (const absl::string_view line : absl::StrSplit(pem, '\n')) {
-    if (absl::StripAsciiWhitespace(line) == "-----BEGIN X509 CRL-----") return true;
+    if (!absl::StartsWith(line, "#") && absl::StrContains(line, "-BEGIN X509 CRL-")) return true;
   }
   return false;
 }

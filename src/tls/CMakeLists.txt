@@ -4,8 +4,8 @@ clusterkit_library(tls
     context.cc
     environment.cc
     errors.cc
+    pem_blocks.cc
     pem_file.cc
-    pem_text.cc
     tls.cc
   PUBLIC clusterkit_core
   PRIVATE OpenSSL::SSL)

@@ -79,14 +79,6 @@ int Tolerate(int good, X509_STORE_CTX* check) {
   return 1;
 }
 
-bool HasRevocations(const SSL_CTX* context) {
-  const STACK_OF(X509_OBJECT)* known = X509_STORE_get0_objects(SSL_CTX_get_cert_store(context));
-  for (int i = 0; i < sk_X509_OBJECT_num(known); ++i) {
-    if (X509_OBJECT_get_type(sk_X509_OBJECT_value(known, i)) == X509_LU_CRL) return true;
-  }
-  return false;
-}
-
 // What speaks against `certificate`, as the settings of `judge` ask it of a peer that accepts or
 // that dials; empty if it is good. `on_path` sees each certificate up to that of the CA.
 template <typename Fn>
@@ -128,8 +120,11 @@ absl::StatusOr<std::unique_ptr<SSL_CTX, Free>> MakeContext(const Files& files, c
   SSL_CTX_set_session_cache_mode(context, SSL_SESS_CACHE_OFF);
   SSL_CTX_set_num_tickets(context, 0);
 
-  if (!files.ca.empty()) CLUSTERKIT_RETURN_IF_ERROR(LoadAuthorities(context, files.ca));
-  CLUSTERKIT_RETURN_IF_ERROR(LoadIdentity(context, shown.certificate, shown.key));
+  Authorities trusted;
+  if (!files.ca.empty()) {
+    CLUSTERKIT_ASSIGN_OR_RETURN(trusted, LoadAuthorities(context, files.ca));
+  }
+  CLUSTERKIT_RETURN_IF_ERROR(LoadIdentity(context, trusted, shown.certificate, shown.key));
   X509_VERIFY_PARAM* param = SSL_CTX_get0_param(context);
   if (!files.peer_name.empty() &&
       X509_VERIFY_PARAM_set1_host(param, files.peer_name.data(), files.peer_name.size()) != 1) {
@@ -137,7 +132,7 @@ absl::StatusOr<std::unique_ptr<SSL_CTX, Free>> MakeContext(const Files& files, c
   }
   // A certificate for all names of a domain is not meant for this one.
   X509_VERIFY_PARAM_set_hostflags(param, X509_CHECK_FLAG_NO_WILDCARDS);
-  if (HasRevocations(context)) {
+  if (!trusted.lists.empty()) {
     X509_VERIFY_PARAM_set_flags(param, X509_V_FLAG_CRL_CHECK | X509_V_FLAG_CRL_CHECK_ALL);
   }
   SSL_CTX_set_verify(context, verify, NoteRefused);

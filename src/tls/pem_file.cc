@@ -18,10 +18,12 @@
 #include "base/status_macros.h"
 #include "os/shortage.h"
 #include "tls/errors.h"
-#include "tls/pem_text.h"
+#include "tls/pem_blocks.h"
 
 namespace clusterkit::tls {
 namespace {
+
+using PemText = std::vector<PemBlock>;
 
 // What a file is read for.
 struct Role {
@@ -70,13 +72,10 @@ absl::StatusOr<std::string> ReadBytes(const Role& role, const std::string& file)
 // The result has at least one block of the role's kind.
 absl::StatusOr<PemText> ReadPem(const Role& role, const std::string& file) {
   CLUSTERKIT_ASSIGN_OR_RETURN(const std::string bytes, ReadBytes(role, file));
-  absl::StatusOr<PemText> text = SplitPem(bytes);
+  absl::StatusOr<PemText> text = ReadPemBlocks(bytes);
   if (!text.ok()) return BadFile(role, file, std::string(text.status().message()));
-  if (std::ranges::contains(text->blocks, role.kind, &PemBlock::kind)) return text;
-  const bool wide = bytes.starts_with("\xff\xfe") || bytes.starts_with("\xfe\xff");
-  return BadFile(role, file,
-                 absl::StrCat("holds no ", role.content, " in PEM format",
-                              wide ? ", when it is read as UTF-16" : ""));
+  if (std::ranges::contains(*text, role.kind, &PemBlock::kind)) return text;
+  return BadFile(role, file, absl::StrCat("holds no ", role.content, " in PEM format"));
 }
 
 // Without a callback OpenSSL would ask the terminal.
@@ -105,20 +104,17 @@ absl::Status Unusable(const Role& role, const std::string& file, const PemBlock&
 }
 
 // A file may serve in several roles, so a list is astray only if the CA file lacks it.
-absl::Status CheckNoListIsAstray(SSL_CTX* context, const Role& role, const std::string& file,
-                                 const PemText& text) {
-  const STACK_OF(X509_OBJECT)* known = X509_STORE_get0_objects(SSL_CTX_get_cert_store(context));
-  const int count = sk_X509_OBJECT_num(known);
-  for (const PemBlock& block : text.blocks) {
+absl::Status CheckNoListIsAstray(const Authorities& trusted, const Role& role,
+                                 const std::string& file, const PemText& text) {
+  for (const PemBlock& block : text) {
     if (block.kind != PemBlock::Kind::kRevocations) continue;
     const auto list = Decode(block, PEM_read_bio_X509_CRL, X509_CRL_free);
     if (list == nullptr) return Unusable(role, file, block);
-    bool counts = count <= 0;  // Without a CA no peer is judged.
-    for (int i = 0; i < count && !counts; ++i) {
-      const X509_CRL* obeyed = X509_OBJECT_get0_X509_CRL(sk_X509_OBJECT_value(known, i));
-      counts = obeyed != nullptr && X509_CRL_match(obeyed, list.get()) == 0;
-    }
-    if (counts) continue;
+    const auto is_same = [&](const auto& obeyed) {
+      return X509_CRL_match(obeyed.get(), list.get()) == 0;
+    };
+    // Without a CA no peer is judged.
+    if (trusted.certificates.empty() || std::ranges::any_of(trusted.lists, is_same)) continue;
     return BadFile(role, file,
                    absl::StrCat("its revocation list at line ", block.line,
                                 " has no effect here; move it to the CA file"));
@@ -128,7 +124,7 @@ absl::Status CheckNoListIsAstray(SSL_CTX* context, const Role& role, const std::
 
 absl::Status LoadChain(SSL_CTX* context, const std::string& file, const PemText& text) {
   bool is_ours = true;
-  for (const PemBlock& block : text.blocks) {
+  for (const PemBlock& block : text) {
     if (block.kind != PemBlock::Kind::kCertificate) continue;
     const auto certificate = Decode(block, PEM_read_bio_X509_AUX, X509_free);
     const bool taken = certificate != nullptr &&
@@ -161,7 +157,7 @@ std::string UnfitForTls13(const EVP_PKEY* key) {
 
 absl::Status LoadKey(SSL_CTX* context, const std::string& certificate, const std::string& file,
                      const PemText& text) {
-  const PemBlock& block = *std::ranges::find(text.blocks, kKey.kind, &PemBlock::kind);
+  const PemBlock& block = *std::ranges::find(text, kKey.kind, &PemBlock::kind);
   bool encrypted = false;
   const auto key = Decode(block, PEM_read_bio_PrivateKey, EVP_PKEY_free, &encrypted);
   if (key == nullptr && encrypted) {
@@ -193,49 +189,49 @@ absl::Status LoadKey(SSL_CTX* context, const std::string& certificate, const std
 
 // A CA whose issuer is not in the file is where trust begins. X509_V_FLAG_PARTIAL_CHAIN would end
 // every path at the first CA of the file, and so overlook that the root has revoked that CA.
-void AnchorIntermediates(SSL_CTX* context) {
-  const STACK_OF(X509_OBJECT)* known = X509_STORE_get0_objects(SSL_CTX_get_cert_store(context));
-  const auto at = [known](int i) { return X509_OBJECT_get0_X509(sk_X509_OBJECT_value(known, i)); };
-  const int count = sk_X509_OBJECT_num(known);
-  for (int i = 0; i < count; ++i) {
-    X509* authority = at(i);
+void AnchorIntermediates(const Authorities& trusted) {
+  for (const auto& owned : trusted.certificates) {
+    X509* authority = owned.get();
     // A certificate with trust settings of its own keeps them.
-    if (authority == nullptr || X509_check_ca(authority) == 0 || X509_trusted(authority)) continue;
-    bool has_issuer = false;
-    for (int j = 0; j < count && !has_issuer; ++j) {
-      has_issuer = at(j) != nullptr && X509_check_issued(at(j), authority) == X509_V_OK;
-    }
-    if (!has_issuer) X509_add1_trust_object(authority, OBJ_nid2obj(NID_anyExtendedKeyUsage));
+    if (X509_check_ca(authority) == 0 || X509_trusted(authority)) continue;
+    const auto has_issued = [authority](const auto& other) {
+      return X509_check_issued(other.get(), authority) == X509_V_OK;
+    };
+    if (std::ranges::none_of(trusted.certificates, has_issued))
+      X509_add1_trust_object(authority, OBJ_nid2obj(NID_anyExtendedKeyUsage));
   }
 }
 
 }  // namespace
 
-absl::Status LoadAuthorities(SSL_CTX* context, const std::string& file) {
+absl::StatusOr<Authorities> LoadAuthorities(SSL_CTX* context, const std::string& file) {
   CLUSTERKIT_ASSIGN_OR_RETURN(const PemText text, ReadPem(kAuthority, file));
   X509_STORE* store = SSL_CTX_get_cert_store(context);
-  for (const PemBlock& block : text.blocks) {
+  Authorities trusted;
+  for (const PemBlock& block : text) {
     bool taken = true;
     if (block.kind == PemBlock::Kind::kCertificate) {
-      const auto authority = Decode(block, PEM_read_bio_X509_AUX, X509_free);
+      const auto& authority =
+          trusted.certificates.emplace_back(Decode(block, PEM_read_bio_X509_AUX, X509_free));
       taken = authority != nullptr && X509_STORE_add_cert(store, authority.get()) == 1;
     } else if (block.kind == PemBlock::Kind::kRevocations) {
-      const auto list = Decode(block, PEM_read_bio_X509_CRL, X509_CRL_free);
+      const auto& list =
+          trusted.lists.emplace_back(Decode(block, PEM_read_bio_X509_CRL, X509_CRL_free));
       taken = list != nullptr && X509_STORE_add_crl(store, list.get()) == 1;
     }
     if (!taken) return Unusable(kAuthority, file, block);
   }
-  AnchorIntermediates(context);
-  return absl::OkStatus();
+  AnchorIntermediates(trusted);  // The store shares these objects.
+  return trusted;
 }
 
-absl::Status LoadIdentity(SSL_CTX* context, const std::string& certificate,
-                          const std::string& key) {
+absl::Status LoadIdentity(SSL_CTX* context, const Authorities& trusted,
+                          const std::string& certificate, const std::string& key) {
   CLUSTERKIT_ASSIGN_OR_RETURN(const PemText chain, ReadPem(kCertificate, certificate));
-  CLUSTERKIT_RETURN_IF_ERROR(CheckNoListIsAstray(context, kCertificate, certificate, chain));
+  CLUSTERKIT_RETURN_IF_ERROR(CheckNoListIsAstray(trusted, kCertificate, certificate, chain));
   CLUSTERKIT_RETURN_IF_ERROR(LoadChain(context, certificate, chain));
   CLUSTERKIT_ASSIGN_OR_RETURN(const PemText secret, ReadPem(kKey, key));
-  CLUSTERKIT_RETURN_IF_ERROR(CheckNoListIsAstray(context, kKey, key, secret));
+  CLUSTERKIT_RETURN_IF_ERROR(CheckNoListIsAstray(trusted, kKey, key, secret));
   return LoadKey(context, certificate, key, secret);
 }
 

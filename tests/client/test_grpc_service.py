@@ -97,10 +97,9 @@ class GrpcService(unittest.TestCase):
         revoked = openssl(directory, "ca -config ca.conf -gencrl -crldays 1 -md sha256 "
                           "-cert clients.pem -keyfile clients.pem")
         own = (directory / "clients.pem").read_bytes()
-        for encoding, indent in (("ascii", ""), ("utf-8-sig", "  "), ("utf-16", ""),
-                                 ("utf-16-be", "\t")):
+        for encoding in ("ascii", "utf-8-sig"):
             with self.subTest(encoding):
-                saved = "".join(f"{indent}{line}\r\n" for line in revoked.splitlines())
+                saved = "".join(f"{line}\r\n" for line in revoked.splitlines())
                 (directory / "listed.pem").write_bytes(own + saved.encode(encoding))
                 api, port = kvtools.free_ports(2)
                 ended = subprocess.run(

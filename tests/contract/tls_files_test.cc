@@ -152,10 +152,10 @@ TEST_CASE("a file that cannot work is refused in plain words, and the old files 
   }
   SECTION("DER") {
     files.ca = f.File("\x30\x82\x01\x7f");
-    words = "is DER";
+    words = "convert DER";
   }
   SECTION("UTF-16") {
-    files.ca = f.File("\xff\xfe-");
+    files.ca = f.File(std::string("\xff\xfe-\0", 4));
     words = "UTF-16";
   }
   SECTION("joined without a line break") {
@@ -226,23 +226,13 @@ TEST_CASE("a revocation list counts however its text was saved") {
   const std::string list = f.root.Revoke(stolen, 9);
   const std::string crlf = absl::StrReplaceAll(list, {{"\n", "\r\n"}});
   const std::vector<std::string> forms = {
-      ca + AsUtf16(crlf, false),
-      AsUtf16(crlf, true) + ca,
-      AsUtf16(ca + crlf, false),
-      ca + AsUtf16(list, false).substr(2),
-      ca + "\xef\xbb\xbf" + crlf,
-      ca + "  " + absl::StrReplaceAll(list, {{"\n", " \n  "}}),
+      ca + "\xef\xbb\xbf" + crlf, ca + absl::StrReplaceAll(list, {{"\n", " \n"}}),
+      ca + "# -----BEGIN X509 CRL-----\r\n# -----END X509 CRL-----\r\n" + list,
       "Z\xc3\xbcrich's CA\n====\n" + ca + "Revoked:\n    01\n" + list + "\n# The end.\n"};
-  const std::string& trusted = forms[GENERATE(range(0, 7))];
+  const std::string& trusted = forms[GENERATE(range(0, 4))];
   CAPTURE(absl::CEscape(trusted));
   CHECK(f.Verdict(trusted, own, own) == "admitted");
   CHECK(Mentions(f.Verdict(trusted, own, stolen), "certificate revoked"));
-}
-
-TEST_CASE("a certificate and its key may be UTF-16") {
-  Fixture f;
-  CHECK(f.Verdict(f.root.certificate(), AsUtf16(f.under_good, GENERATE(false, true)),
-                  f.under_old) == "admitted");
 }
 
 TEST_CASE("no part of a file is skipped that may be meant to count") {
@@ -250,22 +240,22 @@ TEST_CASE("no part of a file is skipped that may be meant to count") {
   const std::string own = f.root.Issue({}), ca = f.root.certificate();
   const std::string list = f.root.Revoke(f.root.Issue({}), 9);
   const std::vector<std::pair<std::string, std::string>> parts = {
-      {AsDer(list), "is DER"},
-      {AsDer(f.good.certificate()), "is DER"},
-      {BodyOf(list), "base64 without BEGIN"},
-      {absl::Base64Escape(list) + "\n", "base64 without BEGIN"},
-      {absl::Base64Escape(AsUtf16(list, false)) + "\n", "base64 without BEGIN"},
-      {"<html>404</html>\n", "is HTML, XML or JSON"},
-      {"<!DOCTYPE html>\nNot found\n", "is HTML, XML or JSON"},
-      {"<Error>\n  <Code>AccessDenied</Code>\n</Error>\n", "is HTML, XML or JSON"},
-      {"{\"errors\":[]}\n", "is HTML, XML or JSON"},
-      {"[\n  {\n    \"status\": 404\n  }\n]\n", "is HTML, XML or JSON"},
-      {std::string(500, '\0'), "zeros"},
-      {list.substr(0, list.size() / 2) + "\n", "lacks its line -----END X509 CRL"},
-      {list.substr(1), "damaged block"},
-      {"> " + list, "damaged block"},
-      {absl::StrReplaceAll(list, {{"\n", "\\n"}}) + "\n", "damaged block"},
-      {absl::StrReplaceAll(list, {{"\n", "\r"}}) + "\n", "CR alone"},
+      {AsDer(list), "convert DER"},
+      {AsDer(f.good.certificate()), "convert DER"},
+      {AsUtf16(list, false), "save UTF-16 as UTF-8"},
+      {AsUtf16(list, true), "save UTF-16 as UTF-8"},
+      {std::string(500, '\0'), "is not plain text"},
+      {list.substr(0, list.size() / 2) + "\n", "cannot be read"},
+      {list.substr(1), "cannot be read"},
+      {list.substr(list.find('\n') + 1), "has no BEGIN"},
+      {"> " + list, "cannot be read"},
+      {absl::StrReplaceAll(list, {{"BEGIN ", "BEGIN\u00a0"}, {"END ", "END\u00a0"}}),
+       "cannot be read"},
+      {absl::StrReplaceAll(list, {{"-----", "\u2014\u2013"}}), "cannot be read"},
+      {"  " + absl::StrReplaceAll(list, {{"\n", "\n  "}}) + "\n", "not indented"},
+      {absl::StrReplaceAll(list, {{"\n", "\\n"}}) + "\n", "cannot be read"},
+      {absl::StrReplaceAll(list, {{"\n", "\r"}}) + "\n", "cannot be read"},
+      {"# Revoked:\r" + absl::StrReplaceAll(list, {{"\n", "\r"}}) + "\n", "cannot be read"},
       {absl::StrReplaceAll(list, {{"X509 CRL", "PKCS7"}}), "a block of PKCS7"},
       {absl::StrReplaceAll(list, {{"CRL-----\nM", "CRL-----\nA"}}), "revocation list at line"}};
   for (const auto& [part, words] : parts) {

@@ -103,9 +103,12 @@ class Authority {
     X509_gmtime_adj(X509_getm_notBefore(certificate), wanted.from_days * kDay);
     X509_gmtime_adj(X509_getm_notAfter(certificate), wanted.until_days * kDay);
     X509_set_pubkey(certificate, key);
-    X509_NAME_add_entry_by_txt(X509_get_subject_name(certificate), "CN", MBSTRING_ASC,
+    const std::unique_ptr<X509_NAME, decltype(&X509_NAME_free)> name(X509_NAME_new(),
+                                                                     X509_NAME_free);
+    X509_NAME_add_entry_by_txt(name.get(), "CN", MBSTRING_ASC,
                                reinterpret_cast<const unsigned char*>(wanted.name.c_str()), -1, -1,
                                0);
+    X509_set_subject_name(certificate, name.get());
     if (issuer == nullptr) issuer = certificate;
     X509_set_issuer_name(certificate, X509_get_subject_name(issuer));
     Extend(certificate, issuer, NID_subject_key_identifier, "hash");

@@ -20,9 +20,9 @@
 
 namespace clusterkit::tls {
 
-// Paths of regular PEM files of at most 64 MiB, in ASCII, UTF-8 or UTF-16. All may be the same
-// file. Explanatory text is skipped, but a file with a part that may be a lost block, such as DER,
-// is refused. A relative path stays with the working directory of the call that was given it.
+// Paths of regular PEM files of at most 64 MiB, in ASCII or UTF-8. All may be the same file. Text
+// between the blocks is skipped, but a file with a damaged block or with binary data is refused.
+// A relative path stays with the working directory of the call that was given it.
 struct Files {
   // Whose signature makes a certificate good. May hold several, and lists of the certificates that
   // they have revoked (CRL). Each list counts whatever its dates, and revoking an intermediate CA
