@@ -55,8 +55,14 @@ class BoundedServer final : public httplib::Server {
   template <typename Self>
   static bool ProcessOne(Self& self, httplib::Stream& stream) {
     bool closed = false;
-    // The library would repeat a page for each of hundreds of ranges.
-    const auto whole = [](httplib::Request& request) { request.ranges.clear(); };
+    const auto whole = [](httplib::Request& request) {
+      // The library would repeat a page for each of hundreds of ranges.
+      request.ranges.clear();
+      // It would also prefer Brotli, which takes twenty times as long.
+      const bool gzip = request.get_header_value("Accept-Encoding").contains("gzip");
+      request.headers.erase("Accept-Encoding");
+      if (gzip) request.headers.emplace("Accept-Encoding", "gzip");
+    };
     if constexpr (requires { self.process_request(stream, true, closed, nullptr); }) {
       return self.process_request(stream, /*close_connection=*/true, closed, whole);
     } else {

@@ -14,6 +14,7 @@ import subprocess
 import sys
 import time
 import unittest
+from http.client import HTTPConnection
 
 from line_clients import Client, History
 from operated_service import KEYS, OperatedTest, get, wait_until
@@ -117,6 +118,14 @@ class Watching(OperatedTest):
         own = self.metrics(self.http[0])
         self.assertGreater(sum(value for key, value in own.items() if "shard_requests" in key), 0)
         self.assertEqual(own["clusterkit_clock_error_seconds"], 0)
+
+    def test_a_browser_gets_gzip_and_never_brotli(self):
+        self.start_three()
+        wait_until(lambda: get(self.http[0], "/status.json")[0] == 200, 30, "there is a status")
+        for accepted, used in (("gzip, deflate, br, zstd", "gzip"), ("br", None)):
+            with contextlib.closing(HTTPConnection("127.0.0.1", self.http[0])) as link:
+                link.request("GET", "/status.json", headers={"Accept-Encoding": accepted})
+                self.assertEqual(link.getresponse().getheader("Content-Encoding"), used)
 
     def test_a_port_that_cannot_be_had_is_refused(self):
         port, = free_ports(1)
