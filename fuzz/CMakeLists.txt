@@ -45,6 +45,7 @@ function(clusterkit_fuzzer name)
 endfunction()
 
 # Of kvserver, only what is fuzzed.
+find_package(liblzf REQUIRED)  # liblzf-dev
 set(kvserver ${PROJECT_SOURCE_DIR}/examples/kvserver)
 add_library(fuzzed_kvserver STATIC
   ${kvserver}/data/containers.cc
@@ -71,7 +72,7 @@ add_library(fuzzed_kvserver STATIC
   ${kvserver}/server/resp_parser.cc)
 target_include_directories(fuzzed_kvserver PUBLIC ${PROJECT_SOURCE_DIR}/examples)
 target_link_libraries(fuzzed_kvserver PUBLIC
-  clusterkit::core
+  clusterkit::core liblzf::liblzf
   absl::flat_hash_set absl::function_ref absl::hash absl::span absl::status absl::statusor
   absl::strings)
 clusterkit_warnings(fuzzed_kvserver)

@@ -10,13 +10,14 @@
 #                                    that kvserver's page is tested with, and gRPC and PostgreSQL
 #                                    for the examples
 #
-# GCC 16 and CMake 4.4 must be in PATH already: see scripts/install_toolchain.sh. The tests with
-# JavaScript clients also need Node.js 26, and are skipped without it.
+# scripts/build.sh sees to GCC 16 and CMake 4.4. The tests with JavaScript clients also need
+# Node.js 26, and are skipped without it.
 set -euo pipefail
 case ${1:-} in -h | --help) exec sed -n '1d; /^#/!q; s/^# \{0,1\}//p' "$0" ;; esac
 
-build=(libc6-dev make ninja-build ccache pkg-config libabsl-dev libprotobuf-dev protobuf-compiler
-       libuv1-dev libssl-dev libcpp-httplib-dev libncurses-dev nlohmann-json3-dev python3 openssl)
+build=(libc6-dev binutils make ninja-build ccache pkg-config libabsl-dev libprotobuf-dev
+       protobuf-compiler libuv1-dev libssl-dev libcpp-httplib-dev libncurses-dev nlohmann-json3-dev
+       liblzf-dev python3 openssl)
 demo=(redis-tools libsqlite3-dev)
 test=(catch2 libbenchmark-dev redis-server spin python3-redis python3-yaml iproute2 librocksdb-dev
       python3-protobuf python3-setuptools python3-wheel python3-gevent python3-gunicorn curl git)
@@ -34,14 +35,6 @@ case "${1:-}" in
 esac
 
 say() { printf 'install_deps: %s\n' "$*"; }
-
-# CMake checks the compiler, but an old CMake would only say that it cannot read the presets.
-cmake_version=$(cmake --version 2>/dev/null | sed -n '1s/^cmake version //p' || true)
-if ! sort --check=quiet --version-sort <<<$'4.4\n'"${cmake_version:-0}"; then
-  say "clusterkit needs CMake 4.4 and GCC 16, but the CMake in PATH is ${cmake_version:-missing};" \
-    "scripts/install_toolchain.sh installs both" >&2
-  exit 1
-fi
 
 if ! command -v dpkg-query >/dev/null; then
   say "this is not a Debian system; please see to it that these are here: ${wanted[*]}"

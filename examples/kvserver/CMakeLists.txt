@@ -1,4 +1,5 @@
 # kvserver: a Redis-style server on clusterkit. Everything but main() is a library, for the tests.
+find_package(liblzf REQUIRED)  # liblzf-dev, for the snapshots of Redis.
 add_library(kvserver_lib STATIC
   cluster/cluster_host.cc
   cluster/cluster_host.h
@@ -114,8 +115,6 @@ add_library(kvserver_lib STATIC
   data/rdb_strings.cc
   data/rdb_strings.h
   data/redis_version.h
-  data/sha1.cc
-  data/sha1.h
   data/sorted_set.cc
   data/sorted_set.h
   data/sorted_set_bounds.cc
@@ -244,7 +243,9 @@ target_link_libraries(kvserver_lib PUBLIC
   clusterkit::tls
   clusterkit::uv
   clusterkit::wire
+  OpenSSL::Crypto
   PkgConfig::LIBUV
+  liblzf::liblzf
   absl::any_invocable
   absl::flat_hash_set
   absl::function_ref

@@ -26,13 +26,7 @@ int DigitValue(char c) {
 }  // namespace
 
 std::string BytesToHex(const uint8_t* bytes, size_t size) {
-  constexpr char kDigits[] = "0123456789abcdef";
-  std::string hex(size * 2, '0');
-  for (size_t i = 0; i < size; ++i) {
-    hex[2 * i] = kDigits[bytes[i] >> 4];
-    hex[2 * i + 1] = kDigits[bytes[i] & 15];
-  }
-  return hex;
+  return absl::BytesToHexString({reinterpret_cast<const char*>(bytes), size});
 }
 
 absl::Status HexToBytes(std::string_view hex, std::string_view what, uint8_t* bytes, size_t size) {

@@ -20,7 +20,6 @@
 #include "model/group.h"
 #include "ops/overview_json.h"
 
-ABSL_FLAG(bool, binary, false, "keep each byte; else a text becomes UTF-8 without BOM and CRLF");
 ABSL_FLAG(std::string, if_version, "",
           "only if the configuration has this version; 0: none is set");
 
@@ -28,15 +27,8 @@ namespace clusterkit::ctl {
 namespace {
 
 absl::StatusOr<std::string> ValueFromInput() {
-  // In UTF-16 and with CRLF, a text has up to four times its bytes, and a mark.
-  constexpr size_t kMostSavedBytes = 4 * record::kMaxConfigBytes + 2;
-  CLUSTERKIT_ASSIGN_OR_RETURN(std::string value, ReadInput(kMostSavedBytes));
-  if (value.size() > kMostSavedBytes) return ops::CheckConfigSize(value.size());
-  if (!absl::GetFlag(FLAGS_binary)) {
-    CLUSTERKIT_ASSIGN_OR_RETURN(SavedText text, AsPlainText(value));
-    if (!text.remark.empty()) Remark(text.remark);
-    value = std::move(text.value);
-  }
+  CLUSTERKIT_ASSIGN_OR_RETURN(std::string value, ReadInput(record::kMaxConfigBytes));
+  if (value.size() > record::kMaxConfigBytes) return ops::CheckConfigSize(value.size());
   if (!value.empty()) return value;
   // A command that fails before the pipe must not wipe the configuration.
   return absl::InvalidArgumentError(

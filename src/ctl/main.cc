@@ -135,7 +135,7 @@ std::vector<Command> Commands() {
       {kForGroups,
        "set-config",
        "[VALUE]",
-       {"file", "binary", "if-version"},
+       {"file", "if-version"},
        "replace the configuration, with 16 KiB at most",
        ChangeConfig},
       {kForGroups,

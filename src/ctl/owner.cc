@@ -22,12 +22,8 @@ absl::StatusOr<SlotId> SlotOfInput() {
     return absl::InvalidArgumentError(
         absl::StrCat("the input has more than ", kMostMiB, " MiB: give a file with the key alone"));
   }
-  if (key.ends_with('\n') || key.starts_with("\xef\xbb\xbf") || key.starts_with("\xff\xfe") ||
-      key.starts_with("\xfe\xff")) {
-    Remark(
-        "the input has a byte order mark or ends with a line break, which counts as part of the "
-        "key; printf %s KEY adds neither");
-  }
+  if (key.ends_with('\n'))
+    Remark("the input ends with a line break, which counts as part of the key; use printf %s KEY");
   return SlotForKey(key);
 }
 

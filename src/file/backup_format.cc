@@ -3,11 +3,11 @@
 #include <string>
 #include <vector>
 
+#include "absl/strings/escaping.h"
 #include "absl/strings/numbers.h"
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_join.h"
 #include "absl/strings/str_split.h"
-#include "absl/strings/strip.h"
 #include "file/checksum.h"
 
 namespace clusterkit::file {
@@ -19,8 +19,8 @@ constexpr uint64_t kMostBackupBytes = uint64_t{1} << 62;
 
 // The checksum covers the words alone, so that a tool may change the ends of the lines.
 std::vector<std::string> WordsOf(std::string_view text) {
-  const absl::string_view rest = absl::StripPrefix({text.data(), text.size()}, "\xef\xbb\xbf");
-  return absl::StrSplit(rest, absl::ByAnyChar(" \t\r\n"), absl::SkipEmpty());
+  return absl::StrSplit(absl::string_view(text.data(), text.size()), absl::ByAnyChar(" \t\r\n"),
+                        absl::SkipEmpty());
 }
 
 void AppendLowFirst(uint64_t number, size_t bytes, std::string& out) {
@@ -45,7 +45,9 @@ absl::StatusOr<BackupIndex> ParseBackupIndex(std::string_view text) {
   uint64_t version = 0;
   if (words.size() < 3 || words[0] != "clusterkit" || words[1] != "backup" ||
       !absl::SimpleAtoi(words[2], &version)) {
-    return absl::DataLossError("is not the index of a backup");
+    return absl::DataLossError(
+        absl::StrCat("is not the index of a backup, which is ASCII: it begins with \"",
+                     absl::CHexEscape(std::string(text.substr(0, 20))), "\""));
   }
   if (version > kBackupVersion) {
     return absl::FailedPreconditionError(absl::StrCat(

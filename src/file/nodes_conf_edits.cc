@@ -5,6 +5,7 @@
 #include <string>
 #include <utility>
 
+#include "absl/strings/ascii.h"
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_join.h"
 #include "absl/strings/str_split.h"
@@ -22,8 +23,9 @@ constexpr size_t kNowhere = std::string_view::npos;
 // File systems lose the end of a file in multiples of this.
 constexpr size_t kSectorBytes = 512;
 
-bool IsUtf16(std::string_view text) {
-  return text.starts_with("\xFF\xFE") || text.starts_with("\xFE\xFF");
+// A node writes ASCII first, and a power cut leaves zeros. So this is the work of an editor.
+bool BeginsWithOtherBytes(std::string_view text) {
+  return !text.empty() && !absl::ascii_isascii(static_cast<unsigned char>(text.front()));
 }
 
 // White space as it is written: single spaces, LF after each line, and no empty line at the end.
@@ -88,11 +90,14 @@ absl::Status RefuseChangedByte(std::string_view tidy) {
 
 bool SpoiltByPowerCut(std::string_view text) {
   if (text.find(std::string(64, '\0')) != kNowhere) return true;
-  return !IsUtf16(text) && (text.ends_with('\0') || LacksItsEnd(text, Tidy(text)));
+  return !BeginsWithOtherBytes(text) && (text.ends_with('\0') || LacksItsEnd(text, Tidy(text)));
 }
 
 absl::StatusOr<Reading> ReadWithEdits(std::string_view text) {
-  if (IsUtf16(text)) return absl::DataLossError("nodes.conf is in UTF-16: save it as UTF-8");
+  if (BeginsWithOtherBytes(text)) {
+    return absl::DataLossError(
+        "nodes.conf does not begin with ASCII: save it as UTF-8 without a byte order mark");
+  }
   const std::string tidy = Tidy(text);
   CLUSTERKIT_RETURN_IF_ERROR(CheckFormat(tidy));
   if (!VarsOf(tidy).empty() && LacksItsEnd(text, tidy)) {

@@ -13,8 +13,6 @@ constexpr size_t kMaxQuotedBytes = 40;
 }  // namespace
 
 std::string WithPlainLines(std::string_view text) {
-  constexpr std::string_view kByteOrderMark = "\xEF\xBB\xBF";
-  if (text.starts_with(kByteOrderMark)) text.remove_prefix(kByteOrderMark.size());
   return absl::StrReplaceAll(Av(text), {{"\r\n", "\n"}});
 }
 

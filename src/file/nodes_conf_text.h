@@ -79,7 +79,7 @@ inline constexpr std::string_view kChecksum = "checksum";
 // Raise it when an older release would misread a file, not for a pair that it may skip.
 inline constexpr uint32_t kFormatVersion = 2;
 
-// The text without a byte order mark, and with LF for each CRLF.
+// The text with LF for each CRLF.
 std::string WithPlainLines(std::string_view text);
 
 // Bytes with a meaning in the format, or unprintable ones, as %XX: a peer that chooses an odd host

@@ -84,13 +84,15 @@ TEST_CASE("Each changed or missing byte of a backup's data is found") {
 TEST_CASE("An index is read whatever its line ends, and refused if it is damaged, gone or newer") {
   const BackupFolder f;
   const std::string index = f.Get("/backup.index");
-  f.Put("/backup.index", "\xef\xbb\xbf" + absl::StrReplaceAll(index, {{"\n", " \r\n"}}) + "\n\n");
+  f.Put("/backup.index", absl::StrReplaceAll(index, {{"\n", " \r\n"}}) + "\n\n");
   CHECK(f.Check().ok());
   for (const std::string& bad :
        {absl::StrReplaceAll(index, {{"0 30 0", "30 0 0"}}), index.substr(0, 500), std::string()}) {
     f.Put("/backup.index", bad);
     CHECK(absl::IsDataLoss(f.Check()));
   }
+  f.Put("/backup.index", "\xef\xbb\xbf" + index);
+  CHECK_THAT(f.Check().ToString(), Catch::Contains("is ASCII: it begins with \"\\xef\\xbb\\xbf"));
   f.Put("/backup.index", "clusterkit backup 2 anything");
   CHECK_THAT(f.Check().ToString(), Catch::Contains("newer release"));
   std::filesystem::remove(f.path + "/backup.index");

@@ -79,13 +79,13 @@ TEST_CASE("a state file reads the same however an editor saves it") {
   fs::remove(f.path + ".synced");
   const std::string bare = f.text.substr(0, f.text.size() - 1);
   for (const std::string& saved :
-       {bare, f.With("\n", "\r\n"), f.With("\n", "\r"), "\xEF\xBB\xBF" + f.text, f.text + "\n\n",
-        f.With("\n", " \n"), f.With(" ", "\t"),
-        "\xEF\xBB\xBF" + absl::StrReplaceAll(bare, {{"\n", "\r\n"}})}) {
+       {bare, f.With("\n", "\r\n"), f.With("\n", "\r"), f.text + "\n\n", f.With("\n", " \n"),
+        f.With(" ", "\t"), absl::StrReplaceAll(bare, {{"\n", "\r\n"}})}) {
     CHECK((f.Loaded(saved) == f.state));
     CHECK(f.warning.empty());
   }
-  CHECK(f.Refuses(std::string("\xFF\xFEv\0", 4), "UTF-16"));
+  CHECK(f.Refuses(std::string("\xFF\xFEv\0", 4), "save it as UTF-8"));
+  CHECK(f.Refuses("\xEF\xBB\xBF" + f.text, "without a byte order mark"));
 }
 
 TEST_CASE("addresses may be rewritten as text, and the votes stay") {

@@ -64,7 +64,7 @@ class Simulator(ExampleTest):
     def test_a_script_runs_the_same_however_it_was_saved(self):
         clean = self.replay(f"{CLUSTER}+1s arm win 9ms crash $node\n+1s crash p1\n".encode())
         self.assertEqual(clean.returncode, 0, clean.stdout)
-        edited = (f"\ufeff{CLUSTER.strip()} # safe-writes=on\r\n"
+        edited = (f"{CLUSTER.strip()} # safe-writes=on\r\n"
                   "+1s  arm  win  9ms  crash $node\r\n\t+1s\tcrash  p1 # p2")
         self.assertEqual(self.replay(edited.encode()).stdout, clean.stdout)
 

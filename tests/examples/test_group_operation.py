@@ -171,31 +171,24 @@ class GroupOperation(OperatedTest):
         text = "limit=5\f\x1b\nname=\u202eZoë \U0001f600\n"
         windows = "\ufeff" + text.replace("\n", "\r\n")
         binary = bytes(range(256)) * 63 + b"\r\n" * 128
-        for given, flags, kept in [
-                *((windows.encode(code), [], text.encode())
-                  for code in ("utf-8", "utf-16-le", "utf-16-be")),
-                (windows.encode("utf-16-le"), ["--binary"], windows.encode("utf-16-le")),
-                (("\ufeff" + "\r\n" * 16384).encode("utf-16-le"), [], b"\n" * 16384),
-                *((odd, [], odd) for odd in (b"\xc0\xaf\r\n", b"\xed\xa0\x80\r\n", b"\r\n\xe2")),
-                (binary, [], binary)]:
-            done = self.raw("set-config", "-", *flags, given=given)
+        for given in (text.encode(), windows.encode(), windows.encode("utf-16-le"), binary):
+            done = self.raw("set-config", "-", given=given)
             self.assertEqual(done.returncode, 0, done.stderr)
-            self.assertEqual(b"converted" in done.stderr, given != kept)
-            self.assertEqual(self.raw("config").stdout, kept)
+            self.assertEqual(self.raw("config").stdout, given)
         shown = json.loads(self.raw("config", "--json").stdout)
-        self.assertEqual((shown["version"], shown["value"]), (10, None))
+        self.assertEqual((shown["version"], shown["value"]), (5, None))
         self.assertEqual(base64.b64decode(shown["value_base64"]), binary)
 
-        (self.directory / "cut").write_bytes(b"\xff\xfea\0b")
+        (self.directory / "value").write_bytes(b"x")
         for code, words, arguments in [
                 (1, "16 KiB", ["x" * 16385]), (1, "16 KiB", ["--file=/dev/zero"]),
-                (1, "--binary", ["--file=cut"]), (1, "No such file", ["--file=none"]),
+                (1, "No such file", ["--file=none"]),
                 (1, "Is a directory", ["--file=."]), (1, "the input is empty", ["-"]),
-                (2, "takes one of", []), (2, "takes one of", ["x", "--file=cut"]),
+                (2, "takes one of", []), (2, "takes one of", ["x", "--file=value"]),
                 (2, "--if-version", ["x", "--if-version=-1"]),
                 (2, "no option", ["x", "--version"])]:
             self.expect(code, words, port, "set-config", *arguments)
-        self.expect(0, "has version 11", port, "set-config", "")
+        self.expect(0, "has version 6", port, "set-config", "")
         self.expect(0, '"value": ""', port, "config", "--json")
         self.assertRegex(self.expect(0, "", "--version"), r"^clusterkit-ctl \d+\.\d+\.\d+\n$")
 

@@ -70,7 +70,7 @@ int CountedSigpending(void* set) {
   }
 
 CLUSTERKIT_MAY_FAIL(pthread_create, EAGAIN, EAGAIN)
-CLUSTERKIT_MAY_FAIL(getrandom, ENOSYS, -1)
+CLUSTERKIT_MAY_FAIL(getentropy, ENOSYS, -1)
 
 CLUSTERKIT_MAY_FAIL(open, EMFILE, -1)
 CLUSTERKIT_MAY_FAIL(open64, EMFILE, -1)

@@ -259,9 +259,7 @@ TEST_CASE("a server that gets no further threads syncs on its own") {
 TEST_CASE("without random numbers a start says what to allow") {
   const Place place;
   const std::string end = RunHost([&] {
-    const rlimit none = {};
-    setrlimit(RLIMIT_NOFILE, &none);
-    failing::Only("getrandom");
+    failing::Only("getentropy");
     Say(Client::Connect({{place.host, 7400}}).status().ToString());
   });
   CHECK_THAT(end, Catch::Contains("allow this process to call getrandom()"));

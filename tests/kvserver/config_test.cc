@@ -259,30 +259,18 @@ TEST_CASE("a configuration has a limit of size, however it is included") {
   CHECK(refused(lines + line, "Too much is included"));
 }
 
-TEST_CASE("a configuration is read as editors save it") {
+TEST_CASE("a configuration is read as UTF-8, and other forms are refused with their cause") {
   const TestDirectory directory;
   const auto read = [&](const std::string& bytes) {
     return Parse("include " + directory.Write("saved.conf", bytes));
   };
-  const auto utf16 = [](std::u16string_view text, bool big_endian) {
-    std::string bytes;
-    for (const char16_t unit : text) {
-      bytes += static_cast<char>(big_endian ? unit >> 8 : unit);
-      bytes += static_cast<char>(big_endian ? unit : unit >> 8);
-    }
-    return bytes;
-  };
-  const std::string password = "ü€\U0001f511";
-  const std::u16string_view wide = u"﻿# mine\r\nrequirepass ü€\U0001f511\r\n";
-  for (const std::string& bytes :
-       {"﻿requirepass " + password, "﻿# mine\r\nrequirepass " + password + "\r\n",
-        "# mine\rrequirepass " + password + "\r", utf16(wide, false), utf16(wide, true)}) {
+  const std::string password = "ü€\U0001f511", line = "requirepass " + password;
+  for (const std::string& bytes : {line, "# mine\r\n" + line + "\r\n"})
     CHECK(read(bytes).config.requirepass == password);
-  }
-  for (const std::string& bytes :
-       {utf16(wide.substr(1), false), utf16(wide, false) + "x", utf16(u"﻿\xd83d!", true)}) {
-    CHECK(read(bytes).error.cause.find("save it as UTF-8") != std::string::npos);
-  }
+  for (const std::string& bytes : {"\xef\xbb\xbf" + line, "\xef\xbb\xbf# mine\n" + line})
+    CHECK(read(bytes).error.cause.contains("without a byte order mark"));
+  for (const std::string& bytes : {"# mine\r" + line + "\r", std::string("\xff\xfe#\0", 4)})
+    CHECK(read(bytes).error.cause.contains("save it as UTF-8"));
 }
 
 TEST_CASE("a directive that keeps clients out is refused rather than passed over") {

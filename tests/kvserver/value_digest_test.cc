@@ -4,25 +4,11 @@
 
 #include <string>
 
-#include "absl/strings/escaping.h"
 #include "fixture.h"
-#include "kvserver/data/sha1.h"
 #include "support/catch.h"
 
 namespace kv {
 namespace {
-
-std::string Hex(const Sha1Digest& digest) {
-  return absl::BytesToHexString({reinterpret_cast<const char*>(digest.data()), digest.size()});
-}
-
-TEST_CASE("SHA-1 is that of its standard") {
-  CHECK(Hex(Sha1("")) == "da39a3ee5e6b4b0d3255bfef95601890afd80709");
-  CHECK(Hex(Sha1("abc")) == "a9993e364706816aba3e25717850c26c9cd0d89d");
-  CHECK(Hex(Sha1("abcdbcdecdefdefgefghfghighijhijkijkljklmklmnlmnomnopnopq")) ==
-        "84983e441c3bd26ebaae4aa1f95129e5e54670f1");
-  CHECK(Hex(Sha1(std::string(1'000'000, 'a'))) == "34aa973cd4c4daa4f61eeb2bdbad27316534016f");
-}
 
 TEST_CASE("equal data have equal digests, whatever order they came in") {
   FakeServer one;

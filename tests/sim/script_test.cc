@@ -16,11 +16,11 @@ std::string Understood(const std::string& text) {
 }
 
 TEST_CASE("layout and comments make no difference to a script") {
-  const std::string text = GENERATE(
-      as<std::string>(), "cluster seed=2\r\n+1s crash p1 lose\r\n",
-      "cluster seed=2\r+1s crash p1 lose", "\xef\xbb\xbf# why\ncluster seed=2\n+1s crash p1 lose",
-      "cluster seed=2 # safe-writes=on\n  # +2s crash p3\n+1s crash p1 lose #p2\n",
-      "  cluster\tseed=2 \n\n\t+1s \tcrash\tp1 lose\t\n");
+  const std::string text =
+      GENERATE(as<std::string>(), "cluster seed=2\r\n+1s crash p1 lose\r\n",
+               "cluster seed=2\r+1s crash p1 lose", "# why\ncluster seed=2\n+1s crash p1 lose",
+               "cluster seed=2 # safe-writes=on\n  # +2s crash p3\n+1s crash p1 lose #p2\n",
+               "  cluster\tseed=2 \n\n\t+1s \tcrash\tp1 lose\t\n");
   CHECK(Understood(text) == "cluster seed=2\n+1.000000s crash p1 lose\n");
 }
 
@@ -70,7 +70,8 @@ TEST_CASE("a cluster that would be misread is refused, with its line") {
       {std::string("\xff\xfe"
                    "c\0l\0",
                    6),
-       "UTF-16"},
+       "as UTF-8"},
+      {"\xef\xbb\xbf# why", "without a byte order mark"},
   }));
   const std::string refusal = Understood(line);
   INFO(refusal);

@@ -7,10 +7,10 @@
 #include <cstdio>
 #include <cstdlib>
 
+#include "absl/strings/ascii.h"
+
 namespace kv {
 namespace {
-
-char Upper(char c) { return c >= 'a' && c <= 'z' ? static_cast<char>(c - ('a' - 'A')) : c; }
 
 bool IsBlank(char c) { return std::isspace(static_cast<unsigned char>(c)) != 0; }
 
@@ -127,15 +127,11 @@ std::string FormatLongDouble(long double value) {
 }
 
 std::string ToLower(std::string_view text) {
-  std::string lower(text);
-  for (char& c : lower) c = LowerChar(c);
-  return lower;
+  return absl::AsciiStrToLower(absl::string_view(text.data(), text.size()));
 }
 
 std::string ToUpper(std::string_view text) {
-  std::string upper(text);
-  for (char& c : upper) c = Upper(c);
-  return upper;
+  return absl::AsciiStrToUpper(absl::string_view(text.data(), text.size()));
 }
 
 std::optional<std::vector<std::string>> SplitWords(std::string_view line) {

@@ -1,10 +1,14 @@
 #include "kvserver/data/value_digest.h"
 
+#include <openssl/evp.h>
+#include <openssl/sha.h>
+
+#include <array>
 #include <cstddef>
+#include <cstdint>
 #include <string_view>
 
 #include "absl/strings/escaping.h"
-#include "kvserver/data/sha1.h"
 #include "kvserver/data/text.h"
 
 namespace kv {
@@ -17,6 +21,15 @@ constexpr std::string_view kSetType("\0\0\0\2", 4);
 constexpr std::string_view kSortedSetType("\0\0\0\3", 4);
 constexpr std::string_view kHashType("\0\0\0\4", 4);
 constexpr std::string_view kDatabase0("\0\0\0\0", 4);
+
+using Sha1Digest = std::array<uint8_t, SHA_DIGEST_LENGTH>;
+
+// The digests must be Redis's; nothing here relies on their strength.
+Sha1Digest Sha1(std::string_view bytes) {
+  Sha1Digest digest = {};
+  EVP_Digest(bytes.data(), bytes.size(), digest.data(), nullptr, EVP_sha1(), nullptr);
+  return digest;
+}
 
 class Digest {
  public:

@@ -141,13 +141,13 @@ namespace {
 // Of the file with the number of a copy. One without the mark has format 1, and the same fields.
 constexpr uint64_t kCopyFileFormat = 2;
 
-// The file is one short line. Editors may have put a byte order mark before it.
+// The file is one short line.
 std::istringstream ReadCopyFile(const std::string& path) {
   std::string text(1024, '\0');
   std::ifstream file(path);
   file.read(text.data(), static_cast<std::streamsize>(text.size()));
   text.resize(static_cast<size_t>(file.gcount()));
-  return std::istringstream(text.substr(text.starts_with("\xEF\xBB\xBF") ? 3 : 0));
+  return std::istringstream(text);
 }
 
 }  // namespace

@@ -6,6 +6,7 @@
 #include <system_error>
 #include <utility>
 
+#include "absl/strings/ascii.h"
 #include "absl/strings/str_cat.h"
 #include "kvserver/data/glob.h"
 #include "kvserver/data/redis_version.h"
@@ -16,7 +17,6 @@ namespace {
 
 constexpr size_t kMaxIncludeDepth = 16;
 constexpr size_t kMaxQuotedLine = 256;  // in an error
-constexpr std::string_view kByteOrderMark = "\xef\xbb\xbf";
 
 // The words of a directive's value as one text, so that SplitWords gives them back.
 std::string JoinWords(absl::Span<const std::string> words) {
@@ -40,8 +40,6 @@ std::vector<std::string> FilesMatching(const std::string& pattern) {
 }
 
 std::string_view Trim(std::string_view line) {
-  // Of files that were joined, each may bring its own.
-  if (line.starts_with(kByteOrderMark)) line.remove_prefix(kByteOrderMark.size());
   constexpr std::string_view kBlanks = " \t\r\n";
   const size_t first = line.find_first_not_of(kBlanks);
   if (first == std::string_view::npos) return {};
@@ -170,6 +168,11 @@ absl::Status ApplyDirective(Config& config, absl::Span<const std::string> words,
   const absl::Span<const std::string> args = words.subspan(1);
   const Directive* directive = FindDirective(name);
   if (directive == nullptr) {
+    if (!std::ranges::all_of(name, absl::ascii_isascii)) {
+      return absl::InvalidArgumentError(
+          absl::StrCat("Bad directive ", Quote(name.substr(0, kMaxQuotedLine)),
+                       ": type it in ASCII, and save the file without a byte order mark"));
+    }
     if (!IsRedisDirective(name) || args.empty()) {
       return absl::InvalidArgumentError("Bad directive or wrong number of arguments");
     }

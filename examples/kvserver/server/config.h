@@ -233,7 +233,7 @@ inline constexpr size_t kMaxConfigIncludes = 1024;
 // CRLF, include, also with wildcards. Appends warnings. False: `*error` is set.
 bool ParseConfigText(std::string_view text, Config& config, std::vector<std::string>& warnings,
                      ConfigError* error);
-// The file is UTF-8, or UTF-16 with a byte order mark; `*text` is UTF-8 without one.
+// Takes the bytes as they are. Refuses a file with a zero byte, or whose lines end with CR alone.
 bool ReadConfigFile(const std::string& path, std::string* text, ConfigError* error);
 
 // A word as it has to stand in the configuration file.

@@ -37,8 +37,8 @@ struct FaultScript {
 
 std::string FormatScript(const FaultScript& script);
 // InvalidArgument, with the line: an unknown action, key, word or node, or a value of the wrong
-// kind. A word that begins with # begins a comment. Empty lines, tabs, CRLF and a byte order mark
-// make no difference. Whether an action applies to the state of its node shows when it runs.
+// kind. A word that begins with # begins a comment. Empty lines, tabs and CRLF make
+// no difference. Whether an action applies to the state of its node shows when it runs.
 absl::StatusOr<FaultScript> ParseScript(const std::string& text);
 
 // What a script is drawn from: partition, crash, slow-disk, forget, ...

@@ -10,7 +10,6 @@
 #include "absl/strings/str_format.h"
 #include "absl/strings/str_replace.h"
 #include "absl/strings/str_split.h"
-#include "absl/strings/strip.h"
 #include "clusterkit/sim/command.h"
 #include "sim/campaign/draw_bad_days.h"
 #include "sim/campaign/syntax.h"
@@ -22,9 +21,8 @@ namespace {
 
 constexpr size_t kMostShownBytes = 1000;
 
-// A line without a byte order mark, a comment, tabs, and blanks at its ends.
+// A line without a comment, tabs, and blanks at its ends.
 std::string WithoutLayout(absl::string_view raw) {
-  absl::ConsumePrefix(&raw, "\xef\xbb\xbf");
   const std::string line = " " + absl::StrReplaceAll(raw, {{"\t", " "}});
   return std::string(absl::StripAsciiWhitespace(line.substr(0, line.find(" #"))));
 }
@@ -45,9 +43,6 @@ std::string FormatScript(const FaultScript& script) {
 }
 
 absl::StatusOr<FaultScript> ParseScript(const std::string& text) {
-  if (text.starts_with("\xff\xfe") || text.starts_with("\xfe\xff")) {
-    return absl::InvalidArgumentError("line 1: the script is saved as UTF-16; save it as UTF-8");
-  }
   FaultScript script;
   Topology nodes;
   std::optional<PodSetup> pods;
@@ -61,6 +56,8 @@ absl::StatusOr<FaultScript> ParseScript(const std::string& text) {
       return absl::InvalidArgumentError(
           absl::StrCat("line ", number, ": ", Shown(why), ": ", Shown(line)));
     };
+    if (!absl::ascii_isascii(static_cast<unsigned char>(line.front())) || line.contains('\0'))
+      return wrong("this is not ASCII, so save the script as UTF-8 without a byte order mark");
     if (script.cluster.empty() && IsOfServers({line, {}})) {
       if (const auto setup = ReadServerSetup(line, {}); !setup.ok())
         return wrong(setup.status().message());
