@@ -50,6 +50,8 @@ if ! command -v micromamba >/dev/null; then
   exit 2
 fi
 scripts/install_deps.sh --arm64
+# shellcheck source=toolchain.sh
+source scripts/toolchain.sh
 if [[ ! -x $compiler/bin/aarch64-conda-linux-gnu-g++ ]]; then
   micromamba create --yes --quiet --prefix "$compiler" --channel conda-forge \
     'gxx_impl_linux-aarch64>=15'

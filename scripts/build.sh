@@ -13,6 +13,9 @@ fi
 preset=$1
 shift
 
+# shellcheck source=toolchain.sh
+source scripts/toolchain.sh
+
 # What another clone of the project has compiled need not be compiled here again. The compiler may
 # be a wrapper script, whose age says nothing about its version.
 export CCACHE_BASEDIR=$PWD CCACHE_NOHASHDIR=1 CCACHE_COMPILERCHECK='%compiler% --version'
@@ -23,7 +26,8 @@ for target in "$@"; do targets+=(--target "$target"); done
 # A build from before knows only the libraries that there were.
 if ! log=$(cmake --preset "$preset" -UCLUSTERKIT_COMPONENTS 2>&1); then
   printf '%s\n' "$log" >&2
-  printf 'build: configuring %s failed\n' "$preset" >&2
+  printf 'build: configuring %s failed; after a change of the compiler, delete build/%s\n' \
+    "$preset" "$preset" >&2
   exit 1
 fi
 if ! cmake --build --preset "$preset" "${targets[@]}"; then

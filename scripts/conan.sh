@@ -13,6 +13,8 @@ if ! command -v micromamba >/dev/null; then
   exit 2
 fi
 scripts/install_deps.sh
+# shellcheck source=toolchain.sh
+source scripts/toolchain.sh
 prefix=${XDG_CACHE_HOME:-$HOME/.cache}/clusterkit/conan
 action=create
 if [[ -d $prefix/conda-meta ]]; then action=update; fi

@@ -18,6 +18,8 @@ fi
 say() { printf '\n=== coverage: %s\n' "$*"; }
 
 scripts/install_deps.sh --all
+# shellcheck source=toolchain.sh
+source scripts/toolchain.sh
 build=build/coverage
 say "build"
 if [[ $servers == yes ]]; then

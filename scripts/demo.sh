@@ -4,15 +4,26 @@
 #
 #   scripts/demo.sh [--node-timeout MS] [--keys N] [--tls] [--keep]
 #
-# Installs what is missing first (see scripts/install_deps.sh). Needs about two minutes and ports
-# of its own choice on 127.0.0.1; leaves nothing running, and no files if all went well.
+# Installs what is missing first (see scripts/install_deps.sh), and builds the programs of each act
+# just before that act. Needs ports of its own choice on 127.0.0.1; leaves nothing running, and no
+# files if all went well.
 set -euo pipefail
 case ${1:-} in -h | --help) exec sed -n '1d; /^#/!q; s/^# \{0,1\}//p' "$0" ;; esac
 cd "$(dirname "$0")/.."
 
-printf 'Dependencies and build\n'
+say() { printf '\n=== %s  [%d:%02d]\n' "$*" $((SECONDS / 60)) $((SECONDS % 60)); }
+
+say "Dependencies"
 scripts/install_deps.sh --demo
-scripts/build.sh release workers sharded_counter clusterkit-ctl kvserver
+say "Building the library and the workers"
+scripts/build.sh release workers
+say "Act 1 of 3: workers"
 python3 -B scripts/demo_workers.py build/release/bin/workers
+say "Building a replicated service and the operator's tool"
+scripts/build.sh release sharded_counter clusterkit-ctl
+say "Act 2 of 3: a service"
 python3 -B scripts/demo_growth.py build/release/bin/sharded_counter
+say "Building kvserver"
+scripts/build.sh release kvserver
+say "Act 3 of 3: kvserver"
 exec python3 -B scripts/demo.py --server build/release/bin/kvserver "$@"

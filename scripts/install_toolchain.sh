@@ -1,6 +1,6 @@
 #!/usr/bin/env bash
 # Installs GCC 16 and CMake 4.4 from conda-forge into a directory, for a Debian whose own are older.
-# Needs micromamba and the package dpkg-dev. Afterwards put DIRECTORY/bin at the front of PATH.
+# Needs micromamba. Afterwards put DIRECTORY/bin at the front of PATH.
 #
 #   scripts/install_toolchain.sh DIRECTORY
 #
@@ -14,27 +14,30 @@ if [[ $# -ne 1 || -z $1 || $1 == -* ]]; then
   usage >&2
   exit 2
 fi
-for program in micromamba dpkg-architecture; do
-  if ! command -v "$program" >/dev/null; then
-    printf 'install_toolchain: %s is missing: install it, and put it into PATH\n' "$program" >&2
-    exit 2
-  fi
-done
+if ! command -v micromamba >/dev/null; then
+  printf 'install_toolchain: micromamba is missing: install it, and put it into PATH\n' >&2
+  exit 2
+fi
 
 prefix=$(realpath --canonicalize-missing "$1")
 # Each has a directory of its own. In a shared one, the compiler would find the OpenSSL and the
 # libuv that CMake brings with it before it finds Debian's.
 micromamba create --yes --quiet --prefix "$prefix/gcc" --channel conda-forge gxx=16
 micromamba create --yes --quiet --prefix "$prefix/cmake" --channel conda-forge cmake=4.4
+# CMake also searches its own directory for libraries. A program that links one of them would load
+# CMake's OpenSSL instead of Debian's. CMake itself needs only the names with a version.
+find "$prefix/cmake/lib" -maxdepth 1 -type l -name '*.so' -delete
 
 mkdir -p "$prefix/bin"
 ln --symbolic --force "$prefix"/cmake/bin/{cmake,ctest,cpack} "$prefix/gcc/bin/gcov" "$prefix/bin"
 # Debian keeps some headers and all libraries in directories that are named for the architecture.
-multiarch=$(dpkg-architecture --query DEB_HOST_MULTIARCH 2>/dev/null)
+multiarch=$(uname --machine)-linux-gnu
+# The toolchain brings its own zlib and zstd. With the old kind of search path, Debian's libraries
+# would load those too, and miss Debian's security updates.
 for compiler in gcc cc g++ c++; do
-  printf '#!/usr/bin/env bash\nexec %q --sysroot=/ -idirafter %q -B%q -Wl,-rpath-link,%q "$@"\n' \
-    "$prefix/gcc/bin/$compiler" "/usr/include/$multiarch" "/usr/lib/$multiarch"{,} \
-    >"$prefix/bin/$compiler"
+  printf '#!/usr/bin/env bash\nexec %q %s -idirafter %q -B%q -Wl,-rpath-link,%q "$@"\n' \
+    "$prefix/gcc/bin/$compiler" '--sysroot=/ -Wl,--enable-new-dtags' \
+    "/usr/include/$multiarch" "/usr/lib/$multiarch"{,} >"$prefix/bin/$compiler"
   chmod +x "$prefix/bin/$compiler"
 done
 printf '#!/usr/bin/env bash\nexec /usr/bin/clang++-22 %q %s %q %s "$@"\n' \
@@ -42,4 +45,4 @@ printf '#!/usr/bin/env bash\nexec /usr/bin/clang++-22 %q %s %q %s "$@"\n' \
   --start-no-unused-arguments "-Wl,-rpath,$prefix/gcc/lib" --end-no-unused-arguments \
   >"$prefix/bin/clang++-22"
 chmod +x "$prefix/bin/clang++-22"
-printf 'install_toolchain: done; now put %s at the front of PATH\n' "$prefix/bin"
+printf 'install_toolchain: done; for your own builds, put %s at the front of PATH\n' "$prefix/bin"

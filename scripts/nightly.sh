@@ -26,6 +26,8 @@ fi
 
 # shellcheck source=stages.sh
 source scripts/stages.sh
+# shellcheck source=toolchain.sh
+source scripts/toolchain.sh
 out=$PWD/build/nightly bin=$PWD/build/release/bin
 mkdir -p "$out"
 

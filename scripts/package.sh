@@ -8,6 +8,8 @@
 set -euo pipefail
 case ${1:-} in -h | --help) exec sed -n '1d; /^#/!q; s/^# \{0,1\}//p' "$0" ;; esac
 cd "$(dirname "$0")/.."
+# shellcheck source=toolchain.sh
+source scripts/toolchain.sh
 
 if [[ ${1:-} == -* ]]; then
   sed -n '2,7s/^# \{0,1\}//p' "$0" >&2

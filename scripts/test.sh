@@ -81,6 +81,8 @@ more=()
 # These presets use clang, because g++ takes about twice as long to compile with the sanitizers.
 if [[ ${presets[*]} == *asan* ]]; then more=(--all); fi
 scripts/install_deps.sh "${more[@]}"
+# shellcheck source=toolchain.sh
+source scripts/toolchain.sh
 
 for preset in "${presets[@]}"; do
   say "$preset: build"

@@ -10,6 +10,8 @@
 set -euo pipefail
 case ${1:-} in -h | --help) exec sed -n '1d; /^#/!q; s/^# \{0,1\}//p' "$0" ;; esac
 cd "$(dirname "$0")/.."
+# shellcheck source=toolchain.sh
+source scripts/toolchain.sh
 
 campaign=${1:---servers} directory=build/tuned
 tuned=$directory/bin/clusterkit-sim plain=build/release/bin/clusterkit-sim
