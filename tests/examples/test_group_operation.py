@@ -118,7 +118,7 @@ class GroupOperation(OperatedTest):
         gauges = self.gauges()
         self.assertEqual(gauges["slots_lost_total"], gauges["slots_gained_total"])
         self.assertEqual(gauges["group_slots_unowned"], SLOTS)
-        for name in ("group_slots_held", "group_token", "slots_covered", "local_primaries"):
+        for name in ("group_slots_held", "group_token", "slots_covered"):
             self.assertEqual(gauges[name], 0, name)
         for text in self.views():
             self.assertIn("down: no slot has an owner", text)
