@@ -3,6 +3,7 @@
 #ifndef CLUSTERKIT_TESTS_SERVICE_TEXT_MACHINE_H_
 #define CLUSTERKIT_TESTS_SERVICE_TEXT_MACHINE_H_
 
+#include <atomic>
 #include <cstdint>
 #include <map>
 #include <string>
@@ -43,13 +44,13 @@ struct TextMachine : StateMachine, LogStore {
   bool saves_despite_error = false;  // A failed Apply() saves its bookmark too.
   size_t piece_bytes = 60000;
   uint64_t bytes_per_change = 0;  // As ChangedBytes() tells.
-  bool saved = true;  // Nothing has changed since the last Sync().
+  bool saved = true;  // Nothing has changed since the last Sync(), which ends on another thread.
 
   absl::StatusOr<std::string> Apply(const Change& record) override {
     if (saves_despite_error) bookmark = record.bookmark;
     if (broken) return absl::ResourceExhaustedError("the disk is full");
     ++applied;
-    saved = false;
+    std::atomic_ref(saved).store(false);
     bookmark = record.bookmark;
     return texts[record.slot.value] += record.data;
   }
@@ -70,7 +71,7 @@ struct TextMachine : StateMachine, LogStore {
     };
   }
   absl::Status Restore(const Change& piece, bool first) override {
-    saved = false;
+    std::atomic_ref(saved).store(false);
     ++restored;
     bookmark = piece.bookmark;
     if (first) texts.erase(piece.slot.value);
@@ -82,7 +83,7 @@ struct TextMachine : StateMachine, LogStore {
   Wait Sync(std::string_view last) override {
     bookmark = last;
     return [this] {
-      saved = true;
+      std::atomic_ref(saved).store(true);
       return absl::OkStatus();
     };
   }
