@@ -6,6 +6,9 @@
 #include <memory>
 #include <utility>
 
+#include "absl/strings/ascii.h"
+#include "absl/strings/escaping.h"
+#include "absl/strings/match.h"
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_split.h"
 #include "base/printable.h"
@@ -18,6 +21,16 @@ namespace {
 
 absl::Status BadLine(size_t line, const auto&... why) {
   return absl::InvalidArgumentError(absl::StrCat("line ", line, " ", why...));
+}
+
+// In base64, DER begins with MI, and PEM with LS0t.
+bool BeginsBareBase64(absl::string_view line) {
+  constexpr size_t kLongerThanWords = 40;
+  line = absl::StripAsciiWhitespace(line);
+  std::string decoded;
+  return (absl::StartsWith(line, "MI") || absl::StartsWith(line, "LS0t")) &&
+         line.size() >= kLongerThanWords && !absl::StrContains(line, ' ') &&
+         absl::Base64Unescape(line, &decoded);
 }
 
 absl::StatusOr<PemBlock::Kind> KindOf(const PemBlock& block) {
@@ -68,6 +81,10 @@ absl::StatusOr<std::vector<PemBlock>> ReadPemBlocks(std::string_view bytes) {
     if (line.contains("-BEGIN") || (line.contains("BEGIN") && line.contains("CRL"))) {
       blocks.push_back({.line = number, .text = ""});
       awaits_end = true;
+    }
+    if (!awaits_end && BeginsBareBase64(piece)) {
+      return BadLine(number, "is base64 without BEGIN; copy the whole block again, or decode ",
+                     "the text with base64 -d");
     }
     if (line.contains("-END ") && !std::exchange(awaits_end, false))
       return BadLine(number, "ends a block that has no BEGIN; copy the whole block again");
