@@ -269,7 +269,8 @@ TEST_CASE("a configuration is read as UTF-8, and other forms are refused with th
     CHECK(read(bytes).config.requirepass == password);
   for (const std::string& bytes : {"\xef\xbb\xbf" + line, "\xef\xbb\xbf# mine\n" + line})
     CHECK(read(bytes).error.cause.contains("without a byte order mark"));
-  for (const std::string& bytes : {"# mine\r" + line + "\r", std::string("\xff\xfe#\0", 4)})
+  for (const std::string& bytes :
+       {"# mine\r" + line + "\r", "# mine\r" + line + "\n", std::string("\xff\xfe#\0", 4)})
     CHECK(read(bytes).error.cause.contains("save it as UTF-8"));
 }
 

@@ -10,6 +10,7 @@
 #include <utility>
 
 #include "absl/strings/str_cat.h"
+#include "absl/strings/str_replace.h"
 #include "kvserver/server/config.h"
 
 namespace kv {
@@ -47,8 +48,8 @@ bool ReadConfigFile(const std::string& path, std::string* text, ConfigError* err
     return fail("the config file '", path, "' is larger than ", kMaxConfigBytes >> 20,
                 " MiB: is it the right file?");
   }
-  // With CR alone the whole file would be one line, and behind a '#' without any effect.
-  if (bytes.contains('\0') || (bytes.contains('\r') && !bytes.contains('\n'))) {
+  // CR alone ends no line, so a comment would swallow the directives behind it.
+  if (bytes.contains('\0') || absl::StrReplaceAll(bytes, {{"\r\n", ""}}).contains('\r')) {
     return fail("the config file '", path,
                 "' is not plain text: save it as UTF-8, with LF or CRLF at the ends of its lines");
   }
