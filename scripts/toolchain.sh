@@ -22,7 +22,6 @@ use_toolchain() {
   fi
   printf 'PATH lacks GCC 16 or CMake 4.4, so micromamba fetches both into %s\n' "$directory"
   "$(dirname "${BASH_SOURCE[0]}")/install_toolchain.sh" "$directory" || exit 1
-  hash -r  # The shell remembers where it has found the old programs.
 }
 
 use_toolchain
