@@ -19,6 +19,7 @@ sys.path.insert(0, str(pathlib.Path(__file__).resolve().parents[1] / "scripts"))
 
 import fleet  # noqa: E402
 import growth  # noqa: E402
+import kvtools  # noqa: E402
 
 
 def back_up(programs: pathlib.Path, megabytes: int, folder: pathlib.Path) -> None:
@@ -31,7 +32,7 @@ def back_up(programs: pathlib.Path, megabytes: int, folder: pathlib.Path) -> Non
         for node in nodes.running.values():
             pathlib.Path(f"/proc/{node.pid}/clear_refs").write_text("5")  # Resets the peak.
         before, began = nodes.peak_mebibytes(), time.monotonic()
-        tool = subprocess.Popen(
+        tool = kvtools.spawn(
             [str(programs / "clusterkit-ctl"), str(nodes.ports[0]), "backup", str(folder)],
             stdout=subprocess.DEVNULL)
         _, status, usage = os.wait4(tool.pid, 0)

@@ -38,6 +38,7 @@ from typing import Callable, Iterator
 import rates
 import systems
 from systems import HOSTS, Cluster, System, client, ours
+import kvtools
 
 NEW_PRIMARY = " a new primary: "
 SLOW = 0.1  # Seconds. The latency is back when no later write takes so long.
@@ -67,8 +68,8 @@ def in_turns(begin: Callable[[], None], end: Callable[[], None], bad: float,
 @contextlib.contextmanager
 def slow_syncs(node: "subprocess.Popen[bytes]", millis: int) -> Iterator[None]:
     """etcd calls the kernel without a C library, so only a tracer slows both systems alike."""
-    with subprocess.Popen(["strace", "-qqf", "-o", "/dev/null", "-p", str(node.pid), "-e",
-                           f"inject=fsync,fdatasync:delay_enter={millis}ms"]) as tracer:
+    with kvtools.spawn(["strace", "-qqf", "-o", "/dev/null", "-p", str(node.pid), "-e",
+                        f"inject=fsync,fdatasync:delay_enter={millis}ms"]) as tracer:
         try:
             yield
         finally:
@@ -116,7 +117,7 @@ def grey_trial(programs: pathlib.Path, cluster: Cluster, namespaces: list[str], 
     victim = leader if at_leader else (leader + 1) % len(HOSTS)
     asked = HOSTS[(leader + 1) % len(HOSTS) if at_leader else leader]
     command = client(programs, cluster, asked, "put", "100/s", seconds + 4)
-    with subprocess.Popen(command, stdout=subprocess.PIPE, text=True) as load:
+    with kvtools.spawn(command, stdout=subprocess.PIPE, text=True) as load:
         time.sleep(4)
         struck = time.monotonic()
         with fault(kind, cluster, namespaces, victim):
@@ -150,7 +151,7 @@ def grey(programs: pathlib.Path, namespaces: list[str], compared: list[System], 
 def overload(programs: pathlib.Path, namespaces: list[str], seconds: int) -> None:
     with systems.running(ours(programs), namespaces) as cluster, contextlib.ExitStack() as stack:
         for _ in range(4):
-            stack.callback(subprocess.Popen([sys.executable, "-c", "while True: pass"]).kill)
+            stack.callback(kvtools.spawn([sys.executable, "-c", "while True: pass"]).kill)
         before = cluster.count(NEW_PRIMARY)
         rate = rates.measure(client(programs, cluster, "", "put", 64, seconds), seconds)[0]
         print(f"{rate:.0f} writes a second at a load of {os.getloadavg()[0]:.1f}; "
@@ -162,8 +163,7 @@ def rivals(programs: pathlib.Path, peers: pathlib.Path) -> list[System]:
     def version(program: str) -> str:
         return subprocess.check_output([program, "--version"], text=True).split("\n")[0].split()[-1]
 
-    found = [systems.floor(programs), ours(programs, "one shard", seeds=False),
-             ours(programs, "in memory", rocksdb=False),
+    found = [systems.floor(programs), ours(programs, "in memory", rocksdb=False),
              systems.etcd("etcd", "etcd " + version("etcd"))]
     for name, file, system in ("etcd", "etcd", systems.etcd), ("NATS", "nats-server", systems.nats):
         if (peers / file).exists():

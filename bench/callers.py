@@ -25,6 +25,7 @@ import python_client
 python_client.prepare()
 
 import clusterkit  # noqa: E402
+import kvtools  # noqa: E402
 
 CROWD = 10_000
 SEEDS = [f"{host}:7000" for host in HOSTS]
@@ -47,8 +48,8 @@ def idle(programs: pathlib.Path, cluster: Cluster, seconds: int, rounds: int) ->
     writes, ratios = client(programs, cluster, "", "put", 64, seconds), []
     for number in range(rounds):
         before = sum(kibibytes(cluster, "VmRSS"))
-        with subprocess.Popen(client(programs, cluster, "", "idle", CROWD, CROWD),
-                              stdin=subprocess.PIPE, stdout=subprocess.PIPE) as waiters:
+        with kvtools.spawn(client(programs, cluster, "", "idle", CROWD, CROWD),
+                           stdin=subprocess.PIPE, stdout=subprocess.PIPE) as waiters:
             assert waiters.stdout
             waiters.stdout.readline()
             time.sleep(1)

@@ -26,23 +26,17 @@ SECONDS = 4
 
 
 @contextlib.contextmanager
-def cluster(program: pathlib.Path, many_shards: bool) -> Iterator[tuple[fleet.Fleet, int]]:
+def cluster(program: pathlib.Path) -> Iterator[tuple[fleet.Fleet, int]]:
     """Three nodes, and the port of one that leads."""
     with fleet.running(program, 3, ["--copies=3"], zones=False) as nodes:
-        nodes.start(*nodes.ports, seeds=many_shards)
-        if many_shards:
-            nodes.settle()
-        else:
-            kvtools.wait_until(lambda: fleet.ask(nodes.ports[0], "LEADS") == "1", 60,
-                               "the first node leads three copies")
-            time.sleep(2)  # Until all three vote.
+        nodes.start(*nodes.ports)
+        nodes.settle()
         yield nodes, nodes.ports[0]
 
 
 def start_client(nodes: fleet.Fleet, in_flight: int) -> "subprocess.Popen[str]":
     arguments = map(str, (nodes.program, "put", in_flight, SECONDS, *nodes.ports))
-    return subprocess.Popen(list(arguments), stdout=subprocess.PIPE, text=True,
-                            preexec_fn=kvtools.die_with_parent)
+    return kvtools.spawn(list(arguments), stdout=subprocess.PIPE, text=True)
 
 
 def figures(summary: str) -> list[int]:
@@ -54,7 +48,7 @@ def figures(summary: str) -> list[int]:
 
 def rate(program: pathlib.Path, trials: int) -> None:
     print("in flight  through a Client (p50, p99)   inside the leader   share")
-    with cluster(program, many_shards=False) as (nodes, leader):
+    with cluster(program) as (nodes, leader):
         for in_flight in (1, 64, 1024):
             inside, outside = [], []
             for _ in range(trials):
@@ -69,18 +63,16 @@ def rate(program: pathlib.Path, trials: int) -> None:
 
 
 def pause(program: pathlib.Path, trials: int) -> None:
-    for many_shards in (False, True):
-        for fault in (signal.SIGKILL, signal.SIGSTOP):
-            pauses = []
-            for _ in range(trials):
-                with cluster(program, many_shards) as (nodes, leader):
-                    client = start_client(nodes, 64)
-                    time.sleep(1)
-                    nodes.running[leader].send_signal(fault)
-                    pauses.append(figures(client.communicate(timeout=60)[0])[3])
-            print(f"{'many shards' if many_shards else 'one shard'}, {fault.name}: the longest "
-                  f"call takes {statistics.median(pauses):.0f} ms in the median, "
-                  f"{max(pauses)} ms at most", flush=True)
+    for fault in (signal.SIGKILL, signal.SIGSTOP):
+        pauses = []
+        for _ in range(trials):
+            with cluster(program) as (nodes, leader):
+                client = start_client(nodes, 64)
+                time.sleep(1)
+                nodes.running[leader].send_signal(fault)
+                pauses.append(figures(client.communicate(timeout=60)[0])[3])
+        print(f"{fault.name}: the longest call takes {statistics.median(pauses):.0f} ms in the "
+              f"median, {max(pauses)} ms at most", flush=True)
 
 
 def main() -> None:

@@ -50,10 +50,7 @@ int RunNode(int argc, char** argv) {
       rocksdb != 0 ? KeysInRocksDb(absl::StrCat(options->directory, "/store-", options->port))
                    : std::make_unique<InMemory<EmptyMachine>>();
   std::vector<std::unique_ptr<Load>> loads;
-  // The one shard of founders gets the same kind of store as many shards, so that the two compare.
-  Rng rng(1);
-  const auto one = options->seeds.empty() ? machines->Open(ShardId::Random(rng)).value() : nullptr;
-  const auto server = one ? Server::Start(*options, one.get()) : Server::Start(*options, *machines);
+  const auto server = Server::Start(*options, *machines);
   if (!server.ok()) return std::cerr << server.status() << "\n", 1;
   Service& service = (*server)->service();
   const auto write = [&](Load& load, const std::string& key, auto began) {

@@ -2,18 +2,16 @@
 // only moves code leaves the output as it was.
 //
 //   digests nodes 0 499 > before.txt
-//   digests service 0 99 >> before.txt
+//   digests servers 0 99 >> before.txt
 
 #include <cstdint>
 #include <iostream>
-#include <memory>
 #include <string>
 
 #include "absl/strings/numbers.h"
 #include "absl/strings/str_format.h"
 #include "clusterkit/sim/campaign.h"
-#include "clusterkit/sim/service_workload.h"
-#include "sharded_counter/counters.h"
+#include "clusterkit/sim/servers.h"
 
 namespace sim = clusterkit::sim;
 
@@ -25,32 +23,21 @@ uint64_t DigestOf(const std::string& text) {
   return digest;
 }
 
-sim::WorkloadFactory Counting() {
-  sim::ServiceUnderTest service;
-  service.machine = [] { return std::make_unique<Counters>(); };
-  service.request = [](clusterkit::Rng& rng) {
-    const std::string key = "{" + std::to_string(rng.Below(5)) + "}";
-    return sim::ServiceUnderTest::Request{clusterkit::SlotForKey(key), rng.Chance(700), key};
-  };
-  return sim::RunService(service);
-}
-
 }  // namespace
 
 int main(int argc, char** argv) {
   const std::string kind = argc == 4 ? argv[1] : "";
   uint64_t first = 0, last = 0;
-  if ((kind != "nodes" && kind != "service") || !absl::SimpleAtoi(argv[2], &first) ||
+  if ((kind != "nodes" && kind != "servers") || !absl::SimpleAtoi(argv[2], &first) ||
       !absl::SimpleAtoi(argv[3], &last)) {
-    std::cerr << "usage: digests nodes|service FIRST_SEED LAST_SEED\n";
+    std::cerr << "usage: digests nodes|servers FIRST_SEED LAST_SEED\n";
     return 2;
   }
   sim::RunOptions options;
   options.trace = true;
-  if (kind == "service") options.workload = Counting();
   for (uint64_t seed = first; seed <= last; ++seed) {
     const sim::FaultScript script =
-        kind == "service" ? sim::DrawServiceScript(seed) : sim::DrawScript(seed, {.large = false});
+        kind == "servers" ? sim::DrawServerScript(seed) : sim::DrawScript(seed, {.large = false});
     const sim::RunResult result = sim::RunScript(script, options);
     std::cout << absl::StrFormat("%s %d frames %016x events %016x broken %d\n", kind, seed,
                                  result.digest, DigestOf(result.trace), result.violations.size());

@@ -42,8 +42,8 @@ class Cluster:
     def write(self, *arguments: object) -> "subprocess.Popen[str]":
         """See session_load.cc."""
         command = (self.programs / "session_load", self.nodes.ports[0], *arguments)
-        return subprocess.Popen(list(map(str, command)), stdout=subprocess.PIPE, text=True,
-                                preexec_fn=kvtools.die_with_parent)
+        return kvtools.spawn(list(map(str, command)), stdout=subprocess.PIPE, text=True,
+                             preexec_fn=kvtools.die_with_parent)
 
     def watch(self, *clients: "subprocess.Popen[str]") -> tuple[int, int, int, int]:
         """Writes that were done and that failed, the longest latency, and the new leaders."""

@@ -21,6 +21,7 @@ sys.path.insert(0, str(pathlib.Path(__file__).resolve().parents[1] / "scripts"))
 
 from kvtools import Server  # noqa: E402
 from throughput import Work, benchmark_command, fill, start  # noqa: E402
+import kvtools  # noqa: E402
 
 # The first that matches says what a function is for; the others are "rest".
 SUBJECTS: List[Tuple[str, str]] = [
@@ -44,7 +45,7 @@ def subject_of(place: str) -> str:
 def samples(server: Server, work: Work, directory: pathlib.Path) -> List[Tuple[float, str]]:
     """Shares in percent and functions, the greatest first."""
     recording = directory / "perf.data"
-    load = subprocess.Popen(benchmark_command(server, work), stdout=subprocess.DEVNULL)
+    load = kvtools.spawn(benchmark_command(server, work), stdout=subprocess.DEVNULL)
     try:
         subprocess.run(["perf", "record", "-q", "-F", "4000", "-p", str(server.pid),
                         "-o", str(recording), "--", "sleep", "1.5"], check=True,

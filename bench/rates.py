@@ -16,6 +16,7 @@ import time
 from typing import Sequence
 
 from systems import HOSTS, Cluster, System, client, ours, running
+import kvtools
 
 # The heaviest load comes first, so that the later ones meet a store that is filled.
 LOADS = [("put", 1024), ("put", 64), ("put", 1), ("get", 64)]
@@ -95,7 +96,7 @@ def cold(programs: pathlib.Path, namespaces: list[str], seconds: int) -> None:
                     *client(programs, cluster, "", "get", in_flight, seconds)]
 
         def report(name: str, among: int) -> None:
-            with subprocess.Popen(reads(among, 64), stdout=subprocess.PIPE) as load:
+            with kvtools.spawn(reads(among, 64), stdout=subprocess.PIPE) as load:
                 _, p50, p99, _ = measure(reads(1, 1), seconds)
                 print(f"{name:22} {int(load.communicate()[0].split()[0]):6} reads a second; one "
                       f"cached key beside them: p50 {p50:.1f} ms, p99 {p99:.1f} ms", flush=True)

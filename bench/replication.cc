@@ -14,8 +14,6 @@
 //
 // Both tell: the writes, the microseconds that they took together, the median and the 99th
 // percentile of their latency in microseconds, and the number that failed.
-//
-// This file also compiles against release d980cfe, which has one shard in each process.
 
 #include <arpa/inet.h>
 #include <netinet/tcp.h>
@@ -37,10 +35,6 @@
 #include "absl/strings/str_cat.h"
 #include "clusterkit/server/server.h"
 #include "empty_machine.h"
-
-#if __has_include("clusterkit/placement.h")
-#define CLUSTERKIT_BENCH_MANY_SHARDS
-#endif
 
 namespace clusterkit {
 namespace {
@@ -81,7 +75,6 @@ class Tally {
 
 // --- A node --------------------------------------------------------------------------------------
 
-#ifdef CLUSTERKIT_BENCH_MANY_SHARDS
 class EmptyMachines final : public StateMachines {
  public:
   EmptyMachines(int steps, int threads) : steps_(steps), threads_(threads) {}
@@ -94,7 +87,6 @@ class EmptyMachines final : public StateMachines {
  private:
   const int steps_, threads_;
 };
-#endif
 
 // Keeps writes in flight for a time.
 class Load {
@@ -142,19 +134,13 @@ class Load {
   int64_t done_ = 0, failed_ = 0;
 };
 
-// Each shard's slots ascend, and the shards take turns. With one shard there are none until three
-// copies are in sync.
+// Each shard's slots ascend, and the shards take turns.
 std::vector<SlotId> LedSlots(Server& server) {
   const std::shared_ptr<const ClusterView> view = server.node().view();
   std::vector<SlotSet> shards;
-  if (server.service().status().leads && view->copies().must_have.size() == 3) {
-    shards.push_back(view->slots().SlotsOf(view->self().id));
-  }
-#ifdef CLUSTERKIT_BENCH_MANY_SHARDS
   for (const placement::Shard& shard : server.service().shards()) {
     if (shard.primary == view->self().id) shards.push_back(shard.slots);
   }
-#endif
   std::vector<std::pair<int, SlotId>> ranked;
   for (const SlotSet& shard : shards) {
     int rank = 0;
@@ -186,17 +172,12 @@ int TakeFlag(std::vector<const char*>& words, std::string_view flag, int otherwi
 
 int RunNode(std::vector<const char*> words) {
   const int steps = TakeFlag(words, "--work=", 0);
-  [[maybe_unused]] const int threads = TakeFlag(words, "--threads=", 1);
+  const int threads = TakeFlag(words, "--threads=", 1);
   const auto options = ServerOptions::FromCommandLine(static_cast<int>(words.size()), words.data());
   if (!options.ok()) return std::cerr << options.status().message() << "\n", 2;
   std::vector<std::unique_ptr<Load>> loads;
-#ifdef CLUSTERKIT_BENCH_MANY_SHARDS
   EmptyMachines machines(steps, threads);
   const auto server = Server::Start(*options, machines);
-#else
-  EmptyMachine machine(steps);
-  const auto server = Server::Start(*options, &machine);
-#endif
   if (!server.ok()) return std::cerr << server.status() << "\n", 1;
   Service& service = (*server)->service();
   (*server)->OnRequest([&](std::string_view line, Service::Done reply) {
@@ -209,9 +190,7 @@ int RunNode(std::vector<const char*> words) {
       loads.push_back(std::make_unique<Load>(service, std::move(slots), shape, std::move(reply)));
       return;
     }
-#ifdef CLUSTERKIT_BENCH_MANY_SHARDS
     if (verb == "SHARDS") return reply({Outcome::Kind::kDone, service.DescribeShards(), {}});
-#endif
     reply({Outcome::Kind::kDone, absl::StrCat(slots.size()), {}});
   });
   return (*server)->Run();

@@ -1,15 +1,13 @@
 #!/usr/bin/env python3
-"""Replication alone, beside release d980cfe and the same bytes over bare sockets.
+"""Replication alone, beside the same bytes over bare sockets.
 
-  bench/replication.py --bin build/release/bin [--release DIR] [rate] [shards] [cores]
+  bench/replication.py --bin build/release/bin [rate] [cores]
 
-  rate     one shard with three copies, and the floor
-  shards   the same writes spread over twelve shards, whose primaries are on all three nodes
+  rate     twelve shards with three copies, whose primaries are on all three nodes, and the floor
   cores    one node with twelve shards, and a state machine that costs processor time
 
-With --release, bench/replication.cc is also built against d980cfe in DIR, which takes some minutes
-the first time and needs the git history. The rows of a table take turns, and each shows its median
-trial. Processor time is that of all processes together.
+The rows of a table take turns, and each shows its median trial. Processor time is that of all
+processes together.
 """
 
 import argparse
@@ -21,8 +19,7 @@ import resource
 import socket
 import subprocess
 import sys
-import time
-from typing import Callable, Iterator, Optional, Sequence
+from typing import Callable, Iterator, Sequence
 
 ROOT = pathlib.Path(__file__).resolve().parents[1]
 sys.path.insert(0, str(ROOT / "scripts"))
@@ -30,7 +27,6 @@ sys.path.insert(0, str(ROOT / "scripts"))
 import fleet  # noqa: E402
 import kvtools  # noqa: E402
 
-RELEASE = "d980cfe"
 SHAPES = ((64, 256), (1024, 16))  # Writes in flight, and the bytes of each.
 WORK = 4000  # Steps of the costly state machine for each record.
 
@@ -55,23 +51,6 @@ def trial_of(summaries: Sequence[str], processor_seconds: float) -> Trial:
                  processor_seconds * 1e6 / sum(done))
 
 
-def build_release(directory: pathlib.Path) -> pathlib.Path:
-    source, build = directory / "src", directory / "build"
-    if not source.exists():
-        archive = subprocess.run(["git", "archive", RELEASE], cwd=ROOT, stdout=subprocess.PIPE,
-                                 check=True)
-        source.mkdir(parents=True)
-        subprocess.run(["tar", "-x"], cwd=source, input=archive.stdout, check=True)
-    (source / "bench/CMakeLists.txt").write_text(
-        f'add_executable(replication "{ROOT}/bench/replication.cc")\n'
-        "target_link_libraries(replication PRIVATE clusterkit::server)\n")
-    for command in (["cmake", "--preset", "release", "-B", str(build),
-                     "-DCLUSTERKIT_BUILD_TESTS=OFF", "-DCLUSTERKIT_BUILD_EXAMPLES=OFF"],
-                    ["cmake", "--build", str(build), "--target", "replication"]):
-        subprocess.run(command, cwd=source, stdout=subprocess.DEVNULL, check=True)
-    return build / "bin/replication"
-
-
 def processor_seconds(nodes: fleet.Fleet) -> float:
     return sum(int(path.read_text().split()[0]) for process in nodes.running.values()
                for path in pathlib.Path(f"/proc/{process.pid}/task").glob("*/schedstat")) / 1e9
@@ -94,17 +73,6 @@ def load(nodes: fleet.Fleet, in_flight: int, size: int, millis: int) -> Trial:
 
 
 @contextlib.contextmanager
-def one_shard(program: pathlib.Path) -> Iterator[Row]:
-    with fleet.running(program, 3, zones=False) as nodes:
-        for port in nodes.ports:  # The release takes each founder as a word of its own.
-            nodes.launch(port, [nodes.program, port, *nodes.ports, "--copies=3"])
-        kvtools.wait_until(lambda: any(map(led_slots, nodes.ports)), 60,
-                           "a node leads three copies")
-        time.sleep(2)  # Until all three vote.
-        yield functools.partial(load, nodes)
-
-
-@contextlib.contextmanager
 def many_shards(program: pathlib.Path, count: int, options: Sequence[str] = ()) -> Iterator[Row]:
     with fleet.running(program, count, options, zones=False) as nodes:
         nodes.start(*nodes.ports)
@@ -118,8 +86,8 @@ def floor(program: pathlib.Path, answer: str, in_flight: int, size: int, millis:
         return usage.ru_utime + usage.ru_stime
 
     before, ports = spent(), list(map(str, kvtools.free_ports(2)))
-    peers = [subprocess.Popen([str(program), "--peer", port], stdout=subprocess.PIPE,
-                              preexec_fn=kvtools.die_with_parent) for port in ports]
+    peers = [kvtools.spawn([str(program), "--peer", port], stdout=subprocess.PIPE,
+                           preexec_fn=kvtools.die_with_parent) for port in ports]
     if not all(peer.stdout and peer.stdout.readline() for peer in peers):
         sys.exit("a peer of the floor has not started")
     sender = subprocess.run(
@@ -143,17 +111,11 @@ def table(rows: dict[str, Row], shape: tuple[int, int], arguments: argparse.Name
               f" {trial.p50:7} {trial.p99:7} {trial.processor_micros:19.2f}", flush=True)
 
 
-def rates(program: pathlib.Path, release: Optional[pathlib.Path],
-          arguments: argparse.Namespace) -> None:
-    with contextlib.ExitStack() as stack:
-        rows = {"one shard": stack.enter_context(one_shard(program))}
-        if "shards" in arguments.measures:
-            rows["twelve shards"] = stack.enter_context(many_shards(program, 3))
-        if "rate" in arguments.measures:
-            if release:
-                rows[f"one shard, {RELEASE}"] = stack.enter_context(one_shard(release))
-            rows["floor: bare sockets, echo"] = functools.partial(floor, program, "echo")
-            rows["floor: bare sockets, ack"] = functools.partial(floor, program, "ack")
+def rates(program: pathlib.Path, arguments: argparse.Namespace) -> None:
+    with many_shards(program, 3) as row:
+        rows = {"twelve shards": row,
+                "floor: bare sockets, echo": functools.partial(floor, program, "echo"),
+                "floor: bare sockets, ack": functools.partial(floor, program, "ack")}
         for shape in SHAPES:
             table(rows, shape, arguments)
 
@@ -169,20 +131,18 @@ def main() -> None:
     parser = argparse.ArgumentParser(description=__doc__,
                                      formatter_class=argparse.RawDescriptionHelpFormatter)
     parser.add_argument("--bin", type=pathlib.Path, required=True)
-    parser.add_argument("--release", type=pathlib.Path, metavar="DIR")
     parser.add_argument("--millis", type=int, default=1000, help="of one trial")
     parser.add_argument("--trials", type=int, default=3)
     parser.add_argument("--threads", type=int, default=2, help="for `cores`")
-    parser.add_argument("measures", nargs="*", metavar="rate|shards|cores",
-                        default=["rate", "shards", "cores"])
+    parser.add_argument("measures", nargs="*", metavar="rate|cores",
+                        default=["rate", "cores"])
     arguments = parser.parse_args()
     measures = set(arguments.measures)
-    if min(arguments.trials, arguments.millis) < 1 or not measures <= {"rate", "shards", "cores"}:
+    if min(arguments.trials, arguments.millis) < 1 or not measures <= {"rate", "cores"}:
         parser.error("say rate, shards or cores, and one trial of a millisecond at least")
     program = arguments.bin.resolve() / "replication"
-    if measures & {"rate", "shards"}:
-        release = build_release(arguments.release.resolve()) if arguments.release else None
-        rates(program, release, arguments)
+    if "rate" in measures:
+        rates(program, arguments)
     if "cores" in measures:
         cores(program, arguments)
 

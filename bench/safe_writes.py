@@ -38,9 +38,9 @@ def servers(commands: Sequence[Sequence[str]], ready: Callable[[], Optional[int]
             environment: Optional[dict] = None) -> Iterator[int]:
     """Runs them in a directory of their own; gives the port that takes writes."""
     with tempfile.TemporaryDirectory(prefix="safe-writes-", dir=os.environ.get("DIR")) as directory:
-        running = [subprocess.Popen(command, cwd=directory, stdout=subprocess.DEVNULL,
-                                    stderr=subprocess.DEVNULL,
-                                    env={**os.environ, **(environment or {})})
+        running = [kvtools.spawn(command, cwd=directory, stdout=subprocess.DEVNULL,
+                                 stderr=subprocess.DEVNULL,
+                                 env={**os.environ, **(environment or {})})
                    for command in commands]
         try:
             deadline = time.monotonic() + 60

@@ -19,7 +19,6 @@ import pathlib
 import shutil
 import signal
 import statistics
-import subprocess
 import sys
 import threading
 import time
@@ -33,10 +32,11 @@ def clusterkit(program: pathlib.Path) -> System:
     def write(host: str, patience: float) -> bool:
         return exchange(host, 7000, "INCR key\n", patience).strip().isdigit()
 
-    founders = ",".join(f"{host}:7000" for host in HOSTS)
+    seeds = "--seeds=" + ",".join(f"{host}:7000" for host in HOSTS)
     return System("clusterkit",
-                  lambda host: [str(program), f"{host}:7000", founders, "--copies=3", "--open-bus"],
-                  write, lambda host: write(host, 2), " won")
+                  lambda host: [str(program), f"{host}:7000", seeds, "--bootstrap=automatic",
+                                "--open-bus"],
+                  write, lambda host: write(host, 2), "leads shard")
 
 
 def trial(system: System, namespaces: list[str], fault: str) -> float:
@@ -86,8 +86,7 @@ def overload(systems: list[System], namespaces: list[str], minutes: float, busy:
         clusters = [stack.enter_context(running(system, namespaces)) for system in systems]
         before = [cluster.count(cluster.system.elected) for cluster in clusters]
         for _ in range(busy):
-            spinner = subprocess.Popen([sys.executable, "-c", "while True: pass"],
-                                       preexec_fn=kvtools.die_with_parent)
+            spinner = kvtools.spawn([sys.executable, "-c", "while True: pass"])
             stack.callback(spinner.kill)
         stack.callback(stop.set)
         for cluster in clusters:

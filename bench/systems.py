@@ -121,11 +121,9 @@ def etcd(program: str, name: str = "etcd") -> System:
                   lambda host: [f"{host}:2379"])
 
 
-def ours(programs: pathlib.Path, name: str = "clusterkit", *, seeds: bool = True,
-         rocksdb: bool = True) -> System:
-    """Without seeds the nodes are founders, which make one shard."""
+def ours(programs: pathlib.Path, name: str = "clusterkit", *, rocksdb: bool = True) -> System:
     addresses = ",".join(f"{host}:7000" for host in HOSTS)
-    peers = [f"--seeds={addresses}", "--bootstrap=automatic"] if seeds else [addresses]
+    peers = [f"--seeds={addresses}", "--bootstrap=automatic"]
 
     def controls(host: str) -> bool:
         asked = subprocess.run([programs / "clusterkit-ctl", f"{host}:7000", "status", "--json"],

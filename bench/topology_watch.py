@@ -25,8 +25,8 @@ def trial(program: str, cluster: kvtools.Cluster) -> tuple:
     victim = cluster.primaries()[0]
     heir, other = cluster.replicas_of(victim)[0], cluster.primaries()[1]
     said: dict = {}
-    watch = subprocess.Popen([program, f"127.0.0.1:{other.port}"], stdout=subprocess.PIPE,
-                             text=True)
+    watch = kvtools.spawn([program, f"127.0.0.1:{other.port}"], stdout=subprocess.PIPE,
+                          text=True)
 
     def read() -> None:
         for line in watch.stdout:  # type: ignore[union-attr]

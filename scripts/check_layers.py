@@ -29,12 +29,13 @@ ALLOWED: Dict[str, Set[str]] = {
     "service": {"base", "os", "model", "engine", "port", "node"},
     "client": {"base", "os", "model", "client_core", "port", "wire", "uv"},
     "server_core": {"base", "model", "engine", "port", "wire", "node", "service", "ops"},
-    "server": {"base", "os", "model", "port", "wire", "node", "file", "uv", "service", "http",
-               "ops", "server_core"},
+    "server": {"base", "os", "model", "engine", "port", "wire", "node", "file", "uv", "service",
+               "http", "ops", "server_core"},
     "http": {"base", "os", "model", "core"},
     "ops": {"base", "model"},
     "commands": {"base", "model", "engine", "ops"},
-    "ctl": {"base", "model", "engine", "port", "file", "tls", "client", "ops", "commands"},
+    "ctl": {"base", "model", "engine", "port", "file", "tls", "client", "ops", "commands",
+            "service"},
     "rocksdb": {"base", "os", "model", "service"},
     "redis": {"base", "os", "model", "port", "node", "file", "uv"},
     "sim": {"base", "model", "engine", "core", "client_core", "port", "wire", "node", "service",
@@ -76,10 +77,7 @@ PUBLIC: Dict[str, str] = {
     "failure_detector.h": "engine",
     "gossip_engine.h": "engine",
     "placement.h": "engine",
-    "vote_ledger.h": "engine",
-    "voter_admission.h": "engine",
-    "voter_hearing.h": "engine",
-    "node_core.h": "core",
+    "node_status.h": "model",
     "client_core.h": "client_core",
     "codec.h": "port",
     "dialect.h": "port",
@@ -101,18 +99,14 @@ PUBLIC: Dict[str, str] = {
 ENGINES = {"copy_exit", "copy_sets", "data_guard", "empty_shard", "failover_coordinator",
            "failure_detector", "gossip_engine", "handover", "lease_quorum", "membership",
            "own_copy", "replica_migration", "serving", "slot_marks", "slot_mover",
-           "vote_ledger", "voter_admission", "voter_hearing"}
-ENGINE_MAY_USE = {"copy_sets": {"failover_coordinator"},
-                  "failover_coordinator": {"vote_ledger", "voter_admission"},
-                  "voter_admission": {"voter_hearing"}}
+           "vote_ledger", "voter_admission"}
+ENGINE_MAY_USE = {"failover_coordinator": {"vote_ledger", "voter_admission"},
+                  "voter_admission": {"failover_coordinator"}}
 
-# The older modes get mends and no features. Only these files may include them from outside.
+# Only these files may include the rules of gossip from outside.
 FENCES: Dict[Tuple[str, ...], Set[str]] = {
     ("src/core/gossip/", "src/engine/gossip/"): {
         "src/core/state_io.cc", "src/core/record/switching_decider.h"},
-    ("src/service/single/", "src/server/single/"): {
-        "src/service/service.cc", "src/server/server.cc", "src/server_core/server_core.cc",
-        "src/sim/servers/guest_room.h", "src/sim/servers/rest.cc"},
 }
 
 # Headers that bring a clock, a thread, a lock, a file, a socket or foreign randomness.
@@ -289,16 +283,14 @@ class Checker:
 CLEAN = {
     "include/clusterkit/types.h": '#include "clusterkit/random.h"\n#include <string>\n',
     "include/clusterkit/random.h": "#include <cstdint>\n",
-    "include/clusterkit/vote_ledger.h": '#include "clusterkit/types.h"\n',
-    "include/clusterkit/failover_coordinator.h": '#include "clusterkit/vote_ledger.h"\n',
+    "include/clusterkit/failover_coordinator.h": '#include "clusterkit/types.h"\n',
     "include/clusterkit/uv/uv.h": '#include <uv.h>\n#include "clusterkit/transport.h"\n',
     "include/clusterkit/transport.h": '#include "clusterkit/types.h"\n',
-    "include/clusterkit/node_core.h": '#include "clusterkit/types.h"\n',
-    "src/engine/candidate.cc":
-        '#include "clusterkit/failover_coordinator.h"\n#include "clusterkit/vote_ledger.h"\n',
+    "src/core/node_core.h": '#include "clusterkit/types.h"\n',
+    "src/engine/candidate.cc": '#include "clusterkit/failover_coordinator.h"\n',
     "src/wire/codec.cc": '#include "clusterkit/v1/bus.pb.h"\n#include "base/check.h"\n',
     "src/base/check.h": "#include <cstdlib>\n",
-    "src/node/node.cc": '#include <mutex>\n#include "clusterkit/node_core.h"\n',
+    "src/node/node.cc": '#include <mutex>\n#include "core/node_core.h"\n',
     "examples/kvserver/main.cc":
         '#include <uv.h>\n#include "clusterkit/types.h"\n#include "kvserver/config.h"\n',
     "examples/kvserver/config.h": "#include <string>\n",
@@ -317,7 +309,7 @@ PLANTED = [
     ("src/uv/x.cc", '#include "clusterkit/sim/cluster.h"\n', "layer uv must not include"),
     ("src/node/x.cc", '#include "clusterkit/wire/protobuf_codec.h"\n',
      "layer node must not include"),
-    ("include/clusterkit/codec.h", '#include "clusterkit/node_core.h"\n',
+    ("include/clusterkit/codec.h", '#include "clusterkit/failover_coordinator.h"\n',
      "layer port must not include"),
     ("include/clusterkit/slot.h", '#include "base/check.h"\n', "includes the private"),
     ("include/clusterkit/strange.h", "", "belongs to no layer"),
@@ -342,7 +334,6 @@ PLANTED = [
     ("src/uv/x.cc", "#include <openssl/ssl.h>\n", "for src/tls only"),
     ("include/clusterkit/tls/tls.h", "#include <openssl/ssl.h>\n", "for src/tls only"),
     ("src/tls/x.cc", '#include "clusterkit/uv/uv.h"\n', "layer tls must not include"),
-    ("src/service/hosted/x.cc", '#include "service/single/guest.h"\n', "the fenced"),
     ("src/core/record/x.cc", '#include "engine/gossip/lease_quorum.h"\n', "the fenced"),
     ("src/node/bootstrap/x.cc", '#include "service/context.h"\n', "layer node must not include"),
     ("src/core/x.cc", '#include "links.h"\n', "no header of ours"),

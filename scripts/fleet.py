@@ -42,13 +42,9 @@ class Fleet(Launcher[int]):
     def zone(self, port: int) -> str:
         return "abc"[self.ports.index(port) % 3]
 
-    def start(self, *ports: int, seeds: bool = True) -> None:
-        """With `seeds` a cluster begins by itself, unless the options say --bootstrap=manual.
-
-        Without `seeds` the first three are founders, which make one shard.
-        """
-        first = ",".join(map(str, self.ports[:3]))
-        peers = [f"--seeds={first}", "--bootstrap=automatic"] if seeds else [first]
+    def start(self, *ports: int) -> None:
+        """A cluster begins by itself, unless the options say --bootstrap=manual."""
+        peers = ["--seeds=" + ",".join(map(str, self.ports[:3])), "--bootstrap=automatic"]
         for port in ports:
             zone = [f"--zone={self.zone(port)}"] if self.zones else []
             self.launch(port, [self.program, port, *peers, *zone, *self.options])

@@ -16,9 +16,10 @@ import socket
 import ssl
 import subprocess
 import tempfile
+import threading
 import time
-from typing import (BinaryIO, Callable, Dict, Iterable, List, NamedTuple, Optional, Sequence, Set,
-                    Tuple, Union)
+from typing import (Any, BinaryIO, Callable, Dict, Iterable, List, NamedTuple, Optional, Sequence,
+                    Set, Tuple, Union)
 
 HOST = "127.0.0.1"
 SLOTS = 16384
@@ -301,6 +302,14 @@ def die_with_parent() -> None:
     _libc.prctl(1, signal.SIGKILL)  # PR_SET_PDEATHSIG: no server outlives a killed test.
 
 
+def spawn(command: Sequence[object], **options: Any) -> "subprocess.Popen[Any]":
+    """Starts each process of a test, a benchmark or a demo. `options` are those of Popen."""
+    # The signal comes when the starting thread ends, and only the main thread lasts.
+    if threading.current_thread() is threading.main_thread():
+        options.setdefault("preexec_fn", die_with_parent)
+    return subprocess.Popen(list(map(str, command)), **options)
+
+
 class Server:
     """One server process with a directory of its own; survives restarts of the process."""
 
@@ -332,10 +341,10 @@ class Server:
                 and "--cluster-enabled" in command and "--safe-writes" not in command):
             command += ["--safe-writes", "no"]
         with open(self.log_path, "ab") as log:
-            self.process = subprocess.Popen(command,
-                                            stdin=subprocess.DEVNULL, stdout=log,
-                                            stderr=subprocess.STDOUT, cwd=self.directory,
-                                            preexec_fn=self.prepare)
+            self.process = spawn(command,
+                                 stdin=subprocess.DEVNULL, stdout=log,
+                                 stderr=subprocess.STDOUT, cwd=self.directory,
+                                 preexec_fn=self.prepare)
         if wait:
             self.wait_ready(wait)
 

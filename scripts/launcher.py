@@ -40,9 +40,8 @@ class Launcher(Generic[Name]):
         words = [*(["ip", "netns", "exec", namespace] if namespace else []), *map(str, command)]
         with open(self.log(name), "ab") as log:
             usual: dict[str, Any] = {
-                "cwd": self.directory, "stdin": subprocess.DEVNULL, "stdout": log, "stderr": log,
-                "preexec_fn": kvtools.die_with_parent}
-            self.running[name] = subprocess.Popen(words, **(usual | options))
+                "cwd": self.directory, "stdin": subprocess.DEVNULL, "stdout": log, "stderr": log}
+            self.running[name] = kvtools.spawn(words, **(usual | options))
         return self.running[name]
 
     def kill(self, *names: Name, how: int = signal.SIGKILL) -> None:

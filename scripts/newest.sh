@@ -12,8 +12,8 @@ if ! command -v micromamba >/dev/null; then
   exit 2
 fi
 prefix=${XDG_CACHE_HOME:-$HOME/.cache}/clusterkit/newest
-packages=(gxx_linux-64 libabseil libprotobuf rocksdb catch2 cpp-httplib nlohmann_json libuv openssl
-          liblzf zlib bzip2 snappy lz4-c zstd gflags cmake ninja pkg-config)
+packages=(gxx_linux-64 libabseil libprotobuf rocksdb catch2 cpp-httplib nlohmann_json cli11 libuv
+          openssl liblzf zlib bzip2 snappy lz4-c zstd gflags cmake ninja pkg-config)
 action=create
 if [[ -d $prefix/conda-meta ]]; then action=update; fi
 micromamba "$action" --yes --quiet --prefix "$prefix" --channel conda-forge "${packages[@]}"

@@ -1,14 +1,12 @@
 #!/usr/bin/env bash
-# What takes too long for every change: fuzzing, simulations of seeds that nobody has run yet, all
-# planted mistakes, all searches of the models, the linters without their cache, shared libraries
-# and packages, an upgrade from the release, and with sanitizers all tests and a cluster of kvserver
-# under load and faults; then safe writes while servers are killed, hung, cut off and lose their
-# power (which needs root and loop devices), clusters with Valkey, and builds with clang and with
-# the newest compiler and libraries, and the Python client with the newest Python. The files of
-# examples/deploy are checked too. At the end the libraries are built for arm64, where the core's
-# tests run under an emulator, and as a Conan package.
+# What takes too long for every change. The sanitizers come first: all tests with ASan and UBSan, and
+# those with threads under TSan. Then come fuzzing, simulations of seeds that nobody has run yet,
+# planted mistakes, the models, the linters without their cache, packages, an upgrade from the
+# release, and real processes under faults (power cuts need root and loop devices). At the end are
+# the builds with other compilers, with the newest libraries, for arm64, and as a Conan package.
 #
 #   scripts/nightly.sh [seconds for each fuzz target, 600] [seeds, 20000] [minutes of soak, 30]
+#   scripts/nightly.sh --short     a sample of each stage, for an hour with warm caches
 #
 # What the fuzzers keep and find is in build/fuzz/kept and build/fuzz/found; the log of a seed that
 # failed is in build/nightly, as is that of the soak. If the soak fails, its last lines name a
@@ -17,10 +15,16 @@ set -euo pipefail
 case ${1:-} in -h | --help) exec sed -n '1d; /^#/!q; s/^# \{0,1\}//p' "$0" ;; esac
 cd "$(dirname "$0")/.."
 
+cuts=300 storm=300 asan=--asan tsan=() mutants=() models=--all fixed=250-499 judged=()
+if [[ ${1:-} == --short ]]; then
+  set -- 5 80 1
+  cuts=10 storm=20 asan=--asan-library tsan=(-R '^(server_test|example_sharded_rocksdb)$')
+  mutants=(--sample 4) models=--changed fixed=250-269 judged=(--no-coverage) short=yes
+fi
 seconds=${1:-600} seeds=${2:-20000} minutes=${3:-30}
 if [[ ! $seconds =~ ^[1-9][0-9]*$ || ! $seeds =~ ^[1-9][0-9]*$ ||
       ! $minutes =~ ^[1-9][0-9]*$ ]]; then
-  sed -n '2,15s/^# \{0,1\}//p' "$0" >&2
+  sed -n '2,13s/^# \{0,1\}//p' "$0" >&2
   exit 2
 fi
 
@@ -47,14 +51,9 @@ packages() {
     tests/consumer/debs.sh build/shared
 }
 
-# RocksDB itself is not instrumented, so TSan would not see its synchronisation.
-store_with_tsan() {
-  scripts/build.sh tsan rocks_store_test &&
-    TSAN_OPTIONS=ignore_noninstrumented_modules=1 \
-      build/tsan/bin/rocks_store_test -# '[#rocks_store_test]'
-}
-
 scripts/install_deps.sh --all
+stage "ASan and UBSan" scripts/test.sh "$asan"
+stage "TSan" scripts/test.sh --tsan "${tsan[@]}"
 stage "the release build" scripts/build.sh release
 stage "fuzzing: $seconds s for each target" scripts/fuzz.sh "$seconds"
 
@@ -62,15 +61,10 @@ stage "fuzzing: $seconds s for each target" scripts/fuzz.sh "$seconds"
 first=$((1000000 + ($(date -u +%s) / 86400) * seeds))
 last=$((first + seeds - 1))
 stage "simulation: seeds $first to $last" \
-  logged sim "$bin/clusterkit-sim" --seeds "$first-$last" --out "$out"
-stage "simulation: seeds 250 to 499" logged sim-fixed "$bin/clusterkit-sim" --seeds 250-499 \
+  logged sim "$bin/clusterkit-sim" --seeds "$first-$last" "${judged[@]}" --out "$out"
+stage "simulation: seeds $fixed" logged sim-fixed "$bin/clusterkit-sim" --seeds "$fixed" \
   --no-coverage --out "$out"
 band=$first-$((first + seeds / 4))
-stage "simulation of a service: data on disk" logged service "$bin/service_under_simulation" "$band"
-stage "simulation of a service: data in memory" \
-  logged service--memory "$bin/service_under_simulation" "$band" --memory
-stage "simulation of upgrades" \
-  logged upgrade "$bin/clusterkit-sim" --upgrade --no-large --seeds "$band" --out "$out"
 stage "simulation of servers" \
   logged servers "$bin/clusterkit-sim" --servers --seeds "$band" --out "$out/servers"
 stage "simulation of groups" \
@@ -79,33 +73,31 @@ stage "simulation of pods" \
   logged pods "$bin/clusterkit-sim" --pods --seeds "$band" --out "$out/pods"
 stage "faults against real processes: seed $first" logged nemesis \
   python3 -B tests/process/nemesis/run.py --seed "$first" --bin "$bin" --out "$out"
-stage "300 power cuts of real processes: seed $first" logged power \
-  python3 -B tests/process/power/run.py --cuts 300 --seed "$first" --bin "$bin" --out "$out"
+stage "$cuts power cuts of real processes: seed $first" logged power \
+  python3 -B tests/process/power/run.py --cuts "$cuts" --seed "$first" --bin "$bin" --out "$out"
 stage "deployment: the files, and a group that runs by them" \
   logged deploy scripts/check_deploy.sh "$bin"
 stage "each system call of a start fails in turn" logged failing-calls \
   env CLUSTERKIT_FAIL_EACH_CALL=1 "$bin/host_test" "each call of*"
 
 # The cache of the linters does not know the system's headers.
-rm -rf "$out/cache"
+if [[ -z ${short:-} ]]; then rm -rf "$out/cache"; fi
 stage "linters, without their cache" \
   env XDG_CACHE_HOME="$out/cache" scripts/lint.py --build build/release
-stage "planted mistakes" logged mutants scripts/mutants.sh
-stage "models" logged models verification/run.sh --all
+stage "planted mistakes" logged mutants scripts/mutants.sh "${mutants[@]}"
+stage "models" logged models verification/run.sh "$models"
 stage "shared libraries: build, exports, packages, consumers" packages
 stage "programs of users" \
   env CLUSTERKIT_ALL_TESTS=1 scripts/test.sh -L '^consumer$'
 stage "an upgrade from the latest release, node by node" logged releases tests/released/upgrade.sh
 
-stage "the threaded parts with TSan" scripts/test.sh --tsan
-stage "the threads of the RocksDB store with TSan" store_with_tsan
-stage "all tests with ASan+UBSan" scripts/test.sh --asan
+stage "kvserver with ASan, for the soak" scripts/build.sh asan kvserver
 stage "soak: $minutes minutes" logged soak \
   env KVSERVER="$PWD/build/asan/bin/kvserver" python3 -B tests/process/soak.py "$minutes"
 stage "storm: safe writes for $minutes minutes" logged storm \
   env KVSERVER="$bin/kvserver" python3 -B tests/process/storm.py $((60 * minutes))
 stage "storm: histories of sharded_rocksdb" \
-  env STORM_SECONDS=300 python3 -B tests/examples/test_sharded_rocksdb.py
+  env STORM_SECONDS="$storm" python3 -B tests/examples/test_sharded_rocksdb.py
 
 for others in valkey-server redis-server,valkey-server; do
   stage "a cluster with $others, if installed" env KVSERVER="$bin/kvserver" \

@@ -7,10 +7,10 @@
 #   scripts/test.sh --asan     instead the build with AddressSanitizer and UBSan, by clang
 #   scripts/test.sh --asan-library
 #                              the same at -O0, for the contract tests and the fuzz corpora alone
-#   scripts/test.sh --tsan     instead that with ThreadSanitizer, for the tests that use threads
+#   scripts/test.sh --tsan     instead that with ThreadSanitizer, for all tests of programs with threads
 #   scripts/test.sh --skipped  of the release build only what was skipped the last time
 #   scripts/test.sh -L unit    only tests whose label matches (unit contract scenario sim examples
-#                              process docs repo model consumer released ci)
+#                              process docs repo model consumer released threads ci)
 #   scripts/test.sh --no-run   with any of these: only builds
 set -euo pipefail
 case ${1:-} in -h | --help) exec sed -n '1d; /^#/!q; s/^# \{0,1\}//p' "$0" ;; esac
@@ -79,7 +79,7 @@ run_tests() {  # run_tests <preset>
 say "dependencies"
 more=()
 # These presets use clang, because g++ takes about twice as long to compile with the sanitizers.
-if [[ ${presets[*]} == *asan* ]]; then more=(--all); fi
+if [[ ${presets[*]} == *san* ]]; then more=(--all); fi
 scripts/install_deps.sh "${more[@]}"
 # shellcheck source=toolchain.sh
 source scripts/toolchain.sh
@@ -87,8 +87,9 @@ source scripts/toolchain.sh
 for preset in "${presets[@]}"; do
   say "$preset: build"
   targets=("${quick[@]}")
-  if [[ $preset == tsan || $preset == asan-library ||
-        ($preset == asan && ${#select[@]} -gt 0) ]]; then
+  if [[ $preset == tsan ]]; then
+    targets=(with_threads)
+  elif [[ $preset == asan-library || ($preset == asan && ${#select[@]} -gt 0) ]]; then
     # Only what the tests run: each is named like its target.
     cmake --preset "$preset" -UCLUSTERKIT_COMPONENTS >/dev/null
     mapfile -t targets < <(ctest --preset "$preset" "${select[@]}" --show-only=json-v1 2>/dev/null |

@@ -8,7 +8,7 @@ clusterkit_library(core
   HEADERS ${core_headers}
   INTERNAL_API engine/group/load_estimate.h engine/health/commit_watch.h engine/health/exclusions.h
     engine/health/lag_meter.h engine/health/probations.h engine/health/progress_watch.h
-    engine/health/voters_there.h
+    core/node_core.h engine/placement/plan.h engine/record/note.h
     engine/hosted/reports.h engine/shard/copy_sets.h model/shard_index.h wire/framed_stream.h
   SOURCES
     base/crc16.cc
@@ -45,7 +45,6 @@ clusterkit_library(core
     engine/gossip/lease_quorum.cc
     engine/gossip/vote_ledger.cc
     engine/gossip/voter_admission.cc
-    engine/gossip/voter_hearing.cc
     engine/group/load_estimate.cc
     engine/group/load_shares.cc
     engine/group/shares.cc
@@ -57,7 +56,6 @@ clusterkit_library(core
     engine/health/probations.cc
     engine/health/progress_watch.cc
     engine/health/quick_detector.cc
-    engine/health/voters_there.cc
     engine/hosted/reports.cc
     engine/hosted/stalled_splits.cc
     engine/hosted/vacancies.cc
@@ -123,7 +121,7 @@ clusterkit_library(core
     core/gossip/claims.cc
     core/gossip/forgetting.cc
     core/gossip/gossip_decider.cc
-    core/gossip/in_sync_sets.cc
+    core/gossip/own_data.cc
     core/gossip/lease_grants.cc
     core/gossip/own_slots.cc
     core/gossip/peer_roles.cc

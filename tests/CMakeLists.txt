@@ -98,3 +98,28 @@ if(CLUSTERKIT_BUILD_EXAMPLES)
   add_subdirectory(clients)
   add_subdirectory(docs)
 endif()
+
+# What ThreadSanitizer runs: the tests in which our code has threads, and the programs that they
+# need. RocksDB and libuv are not instrumented, so the preset ignores what happens inside them.
+add_custom_target(with_threads)
+foreach(test contract/contract_test service/server_test service/rocks_store_test client/client_test
+             examples/custom_transport_test examples/example_sharded_rocksdb examples/example_backup
+             examples/example_sharded_counter examples/example_workers examples/example_watching
+             examples/example_lock_service process/process_http process/process_append_log
+             process/process_snapshots process/process_top)
+  cmake_path(GET test PARENT_PATH dir)
+  cmake_path(GET test FILENAME name)
+  if(CLUSTERKIT_BUILD_EXAMPLES OR NOT dir MATCHES "examples|process")
+    get_property(known DIRECTORY ${dir} PROPERTY TESTS)
+    if(name IN_LIST known)
+      set_property(TEST ${name} DIRECTORY ${dir} APPEND PROPERTY LABELS threads)
+    endif()
+  endif()
+endforeach()
+foreach(program contract_test server_test rocks_store_test client_test custom_transport_test
+                sharded_rocksdb sharded_counter check_history smallest_worker workers
+                lock_service kvserver clusterkit-ctl clusterkit-top)
+  if(TARGET ${program})
+    add_dependencies(with_threads ${program})
+  endif()
+endforeach()

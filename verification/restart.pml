@@ -3,7 +3,7 @@
  *
  * Records are numbered in the order in which they are written, and a log is the set of its records.
  * So of two logs the greater number has come further, by term and then by offset.  That a winner is
- * an in-sync replica, and that a replaced leader commits nothing, is shown by copies.pml.
+ * an in-sync replica, and that a replaced leader commits nothing, is shown by rows.pml.
  *
  * C1  A leader has all acknowledged records.
  *     With WAIT_OVER a winner may give up waiting for the others, which can lose records.  Then C1

@@ -76,44 +76,6 @@ two_voters  | FIVE_VOTERS         | pass    | -DVOTERS=5
 two_voters  | HALF_ADMITS         | D1      | -DHALF_ADMITS
 two_voters  | TELLS_ANYWAY        | D1      | -DTELLS_ANYWAY -DVOTERS=3
 two_voters  | OWN_ANSWER          | D1      | -DOWN_ANSWER -DVOTERS=5
-seat        | -                   | pass    | -DSHARD=2
-seat        | STEPS_BACK          | D1      | -DSTEPS_BACK -DSHARD=2
-seat        | FORGETS_BEFORE      | D1      | -DFORGETS_BEFORE
-copies      | TWO_SETS            | pass    | -DMOST1=2
-copies      | EACH_VOTER+LIVE     | C2      | -DEACH_VOTER -DLIVE
-copies      | ONE_TERM            | C3      | -DONE_TERM -DLIVE
-copies      | AT_ONCE             | C1      | -DAT_ONCE
-copies      | NO_SETS             | C1      | -DNO_SETS
-copies      | OWN_EPOCH           | C1      | -DOWN_EPOCH
-copies      | GOES_ON             | C1      | -DGOES_ON
-copies      | NO_EPOCH_CHECK      | C1      | -DNO_EPOCH_CHECK
-copies      | NEWEST_ONLY         | C1      | -DNEWEST_ONLY
-copies      | PROPOSE_FIRST       | C1      | -DPROPOSE_FIRST
-copies      | SAME_NAME           | C1      | -DSAME_NAME
-copies      | UNCHECKED           | C1      | -DUNCHECKED
-copies      | FOLLOWS_ANYBODY     | C1      | -DFOLLOWS_ANYBODY
-copies_voters | -                 | pass    |
-copies_voters | ONE_EPOCH         | pass    | -DONE_EPOCH
-copies_voters | TWICE             | pass    | -DTWICE
-copies_voters | TIMED             | pass    | -DTIMED -DANY_ANSWERS
-copies_voters | COUNTS_LATE       | C1      | -DTIMED -DANY_ANSWERS -DCOUNTS_LATE
-copies_voters | ANY_ANSWERS       | C1      | -DANY_ANSWERS
-copies_voters | KNOWS_NOTHING     | C1      | -DKNOWS_NOTHING
-copies_voters | HEARS_ONE         | C1      | -DHEARS_ONE
-copies_voters | VIEW_NOT_DURABLE  | C1      | -DVIEW_NOT_DURABLE
-copies_voters | SAME_VOTER        | C1      | -DBACK -DSAME_VOTER
-copies_fewer | FOUR_VOTERS        | pass    | -DVOTERS=4
-copies_fewer | FORGETS            | C1      | -DFORGETS
-copies_fewer | HEARS_FEWER        | C1      | -DHEARS_FEWER
-copies_newcomers | -              | pass    |
-copies_newcomers | ONE_VOTER      | pass    | -DFIRST=1
-copies_newcomers | THREE_VOTERS   | pass    | -DFIRST=3
-copies_newcomers | ADMITTED_ALONE | C1      | -DADMITTED_ALONE
-copies_newcomers | ALL_SUFFICE    | C1      | -DALL_SUFFICE
-copies_newcomers | COUNTS_NO_LOST | C1      | -DCOUNTS_NO_LOST
-copies_newcomers | SWAP_UNNOTICED | C1      | -DSWAP_UNNOTICED
-copies_newcomers | NEW_NOTICE_NOTHING | C1      | -DNEW_NOTICE_NOTHING
-copies_newcomers | ANY_FORMER_TELLS | C1      | -DANY_FORMER_TELLS
 short_leases | -                     | pass    |
 short_leases | REACH_EARLY_GRANT     | reached | -DREACH_EARLY_GRANT
 short_leases | LONG_DESPITE_FLAG     | L1      | -DLONG_DESPITE_FLAG
@@ -179,10 +141,6 @@ restart     | WRITES_FIRST        | C1      | -DWRITES_FIRST
 restart     | VERIFIED_AT_ONCE    | C1      | -DVERIFIED_AT_ONCE
 restart     | HEARS_NOBODY        | C1      | -DHEARS_NOBODY
 restart     | DROPS_COMMITTED     | C1      | -DWAIT_OVER -DDROPS_COMMITTED
-recall      | -                   | pass    |
-recall      | ASKS_NOBODY         | O1      | -DASKS_NOBODY
-recall      | FORGETS             | O1      | -DFORGETS
-recall      | IGNORES_DEATHS      | O1      | -DIGNORES_DEATHS
 consensus | LIVE             | pass | -DLIVE
 consensus | FOUR_VERSIONS    | pass | -DVERSIONS=4 -DTERMS=2
 consensus | RESTORE          | pass | -DRESTORE -DCHANGING=8
@@ -254,8 +212,6 @@ switch | KEEPS_SEAL          | W2   | -DLIVE -DKEEPS_SEAL
 switch | UNSEALS_SILENTLY    | W2   | -DLIVE -DUNSEALS_SILENTLY
 switch | VOTES_WHILE_SEALED  | C1   | -DSETS -DBALLOTS=1 -DVOTES_WHILE_SEALED
 switch | COUNTS_UNADMITTED   | C1   | -DSETS -DBALLOTS=1 -DCOUNTS_UNADMITTED
-switch | VOUCHES_BY_LAST_SET | C1   | -DSETS -DBALLOTS=1 -DVOUCHES_BY_LAST_SET
-switch | IGNORES_VIEWS       | C1   | -DSETS -DBALLOTS=1 -DIGNORES_VIEWS
 generation | -                   | pass |
 generation | ONE_CUT             | pass | -DCUTS=1
 generation | ADOPTS_BY_STAMP     | G1   | -DADOPTS_BY_STAMP
@@ -309,21 +265,6 @@ election    | TWO_CRASHES         | pass    | -DCRASHES=2
 election    | NO_CLOCKS           | pass    | -DNO_ROUND_WAIT -DFORGETS_ROUND -DONLY_S1
 replacement | NO_CLOCKS           | pass    | -DTELLS_EARLY -DONLY_S1
 lease       | TELLS_ANYWAY        | L1      | -DTELLS_ANYWAY
-copies      | CHECK_FIRST         | C1      | -DCHECK_FIRST
-copies      | REACH_NEW_COPY      | reached | -DREACH_NEW_COPY
-copies_voters | BACK              | pass    | -DBACK
-copies_voters | HEARS_UNSETTLED   | C1      | -DTWICE -DHEARS_UNSETTLED
-copies_voters | HEARS_STRANGERS   | C1      | -DTWICE -DHEARS_STRANGERS
-seat        | THREE_NODES         | pass    |
-seat        | FOUR_TERMS          | pass    | -DSHARD=2 -DTERMS=4
-copies      | -                   | pass    |
-copies      | TWO_SETS_EACH       | pass    | -DMOST1=2 -DMOST2=2
-copies      | LIVE                | pass    | -DLIVE
-copies      | EACH_VOTER          | pass    | -DEACH_VOTER
-copies      | EACH_VOTER+AT_ONCE  | pass    | -DEACH_VOTER -DAT_ONCE
-copies_fewer | -                  | pass    |
-copies_fewer | HEARS_ANYBODY      | C1      | -DHEARS_ANYBODY
-copies_newcomers | FIVE_NODES     | pass    | -DFIRST=3 -DNODES=5
 '
 
 # Runs one model in $work/run; leaves pan's report in $work/run/log.

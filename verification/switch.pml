@@ -3,7 +3,8 @@
  * voters, and node 3 is a replica.  A founder may take any node for failed and leave it out.  The
  * outcome of a ballot is committed once, as consensus.pml allows, and nodes learn it late.
  *
- * With SETS there is a shard under the old rules, with node 0 as its primary.  In-sync set 1 has
+ * With SETS the voters have stored in-sync sets, as releases up to 0.4 did without metadata, and
+ * the model first plays how those came about.  Node 0 is the primary.  In-sync set 1 has
  * nodes 0 and 3, and is agreed.  Node 0 may propose set 2, itself alone.  Node 3 may be elected and
  * propose set 3, itself alone.  Voter 1 may lose its ledger, and node 3 may restart.
  *
@@ -28,7 +29,7 @@
 
 /* By ballot. */
 byte participants[3], list[3], answered[3], outcome[3];
-byte greatest[3], admitted[3], vouched[3], claimants[3];        /* from the answers */
+byte greatest[3], admitted[3], claimants[3];        /* from the answers */
 
 byte saved[4];                          /* the greatest ballot that a node has adopted */
 byte sealed, switched, knows_outcome, dead;
@@ -80,24 +81,13 @@ bool W1 = true, W2 = true, C1 = true;
 #define ACTS(n) OLD_RULES(n)
 #endif
 
-/* The nodes of all sets that node 0 waits for. */
-#ifdef VOUCHES_BY_LAST_SET
-#define WAITS_FOR (proposed == 2 -> 1 : 9)
-#else
-#define WAITS_FOR (MOST(acks[2], OLD) -> 1 : 9)
-#endif
-
 #ifdef COUNTS_UNADMITTED
 #define PROVEN(b) true
 #else
-#define PROVEN(b) (MOST(admitted[b], OLD) || vouched[b])
+#define PROVEN(b) MOST(admitted[b], OLD)
 #endif
 
-#ifdef IGNORES_VIEWS
-#define SAME_VIEWS(b) true
-#else
 #define SAME_VIEWS(b) (claimants[b] < 2)
-#endif
 
 #define ELECTED MOST(voted, OLD)
 
@@ -112,10 +102,7 @@ inline seal(b) {
   :: else
   fi;
   if
-  :: _pid == 0 ->
-       claimants[b]++; greatest[b] = MAX(greatest[b], proposed);
-       vouched[b] = (WAITS_FOR & ~participants[b]) == 0
-  :: _pid == 3 && ELECTED -> claimants[b]++; greatest[b] = MAX(greatest[b], 3 * !restarted)
+  :: _pid == 0 || _pid == 3 && ELECTED -> claimants[b]++
   :: else
   fi
 #endif

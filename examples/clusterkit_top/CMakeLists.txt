@@ -10,7 +10,11 @@ endif()
 # without exceptions and without recursion, which matters for what comes from a network.
 pkg_check_modules(TOP_NCURSES IMPORTED_TARGET ncursesw)
 find_package(nlohmann_json QUIET)
+find_package(CLI11 QUIET)
 set(missing)
+if(NOT CLI11_FOUND)
+  list(APPEND missing libcli11-dev)
+endif()
 if(NOT CLUSTERKIT_HAS_HTTP)
   list(APPEND missing libcpp-httplib-dev)
 endif()
@@ -56,7 +60,7 @@ add_library(clusterkit_top_lib STATIC
 # Headers are included as "clusterkit_top/<name>.h".
 target_include_directories(clusterkit_top_lib PUBLIC ${CMAKE_CURRENT_SOURCE_DIR}/..)
 target_compile_features(clusterkit_top_lib PUBLIC cxx_std_20)
-target_link_libraries(clusterkit_top_lib PUBLIC
+target_link_libraries(clusterkit_top_lib PRIVATE CLI11::CLI11 PUBLIC
   clusterkit::core
   absl::status
   absl::statusor

@@ -1,9 +1,10 @@
 #include "clusterkit_top/arguments.h"
 
+#include <CLI/CLI.hpp>
+
 #include <utility>
 
 #include "absl/status/status.h"
-#include "absl/strings/match.h"
 #include "absl/strings/numbers.h"
 #include "absl/strings/str_cat.h"
 
@@ -46,28 +47,27 @@ std::string Describe(const Address& address) {
 
 absl::StatusOr<Arguments> ParseArguments(const std::vector<std::string>& words) {
   Arguments arguments;
-  for (size_t i = 0; i < words.size(); ++i) {
-    const std::string& word = words[i];
-    if (word == "--once") {
-      arguments.once = true;
-    } else if (word == "--no-color") {
-      arguments.color = false;
-    } else if (word == "--help" || word == "-h") {
-      arguments.help = true;
-    } else if (word == "--interval") {
-      double seconds = 0;
-      if (++i == words.size() || !absl::SimpleAtod(words[i], &seconds) ||
-          !(seconds >= kShortest && seconds <= kLongest)) {
-        return absl::InvalidArgumentError("--interval needs a number of seconds: 0.1 to 60");
-      }
-      arguments.interval = absl::Seconds(seconds);
-    } else if (absl::StartsWith(word, "-")) {
-      return absl::InvalidArgumentError(absl::StrCat("unknown option ", word));
-    } else {
-      absl::StatusOr<Address> address = ParseAddress(word);
-      if (!address.ok()) return address.status();
-      arguments.addresses.push_back(*std::move(address));
-    }
+  double seconds = absl::ToDoubleSeconds(arguments.interval);
+  std::vector<std::string> addresses;
+  CLI::App app;
+  app.set_help_flag();
+  app.add_flag("--once", arguments.once);
+  app.add_flag("--no-color{false}", arguments.color);
+  app.add_flag("-h,--help", arguments.help);
+  app.add_option("--interval", seconds);
+  app.add_option("addresses", addresses);
+  try {
+    app.parse(std::vector<std::string>(words.rbegin(), words.rend()));
+  } catch (const CLI::Error& error) {
+    return absl::InvalidArgumentError(error.what());
+  }
+  if (!(seconds >= kShortest && seconds <= kLongest))
+    return absl::InvalidArgumentError("--interval needs a number of seconds: 0.1 to 60");
+  arguments.interval = absl::Seconds(seconds);
+  for (const std::string& text : addresses) {
+    absl::StatusOr<Address> address = ParseAddress(text);
+    if (!address.ok()) return address.status();
+    arguments.addresses.push_back(*std::move(address));
   }
   if (arguments.addresses.empty() && !arguments.help) {
     return absl::InvalidArgumentError(

@@ -18,6 +18,7 @@ FROM debian:12 AS source
 RUN apt-get update && apt-get install -y --no-install-recommends \
     ca-certificates binutils libc6-dev ninja-build pkg-config libabsl-dev libprotobuf-dev \
     protobuf-compiler libuv1-dev libssl-dev libcpp-httplib-dev libncurses-dev nlohmann-json3-dev \
+    libcli11-dev \
     librocksdb-dev libpq-dev liblzf-dev
 WORKDIR /source
 # Debian 12's own compiler and CMake are too old.

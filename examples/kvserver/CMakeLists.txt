@@ -137,8 +137,6 @@ add_library(kvserver_lib STATIC
   replication/backlog.h
   replication/commands.cc
   replication/commands.h
-  replication/first_release_snapshot.cc
-  replication/first_release_snapshot.h
   replication/info.cc
   replication/input.cc
   replication/newer_commands.cc

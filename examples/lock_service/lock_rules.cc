@@ -132,13 +132,11 @@ std::string Apply(SlotData& data, std::string_view record) {
   return Wait(data, name, holder, digits);
 }
 
-std::string Answer(const SlotData& data, std::string_view query,
-                   absl::FunctionRef<bool()> all_nodes_queue) {
+std::string Answer(const SlotData& data, std::string_view query) {
   if (query.empty()) return ListLeases(data);
   std::istringstream in{std::string(query)};
   std::string name, holder, verb, more;
-  if (in >> name >> holder >> verb && verb == "place" && !(in >> more) &&
-      (IsUpgraded(data) || all_nodes_queue())) {
+  if (in >> name >> holder >> verb && verb == "place" && !(in >> more)) {
     return PlaceOf(data, name, holder);
   }
   const std::optional<Lease> lease = GetLease(data, std::string(query.substr(0, query.find(' '))));

@@ -7,7 +7,6 @@
 #include <string>
 #include <string_view>
 
-#include "absl/functional/function_ref.h"
 #include "absl/status/status.h"
 #include "absl/time/time.h"
 #include "clusterkit/rocksdb/store.h"
@@ -26,10 +25,7 @@ absl::Status CheckLease(std::string_view record, int max_seconds);
 // Bad input changes nothing, and its answer begins with "ERROR ".
 std::string Apply(clusterkit::SlotData& data, std::string_view record);
 
-// `all_nodes_queue` tells whether each node of the cluster can execute a "wait" record. Until then
-// no answer invites a caller to send one.
-std::string Answer(const clusterkit::SlotData& data, std::string_view query,
-                   absl::FunctionRef<bool()> all_nodes_queue);
+std::string Answer(const clusterkit::SlotData& data, std::string_view query);
 
 // When the next lock is to be taken from its holder, and the taking of it.
 absl::Time NextEnd(const clusterkit::SlotData& data);

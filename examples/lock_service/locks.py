@@ -174,7 +174,7 @@ def _wait_for_turn(client: clusterkit.Client, name: str, holder: str, lease: int
                 raise too_late from error
             record = ""  # The place tells what has become of the write.
             continue
-        wrote, record, watched, held = bool(record), "", "", None
+        record, watched, held = "", "", None
         match answer.decode(errors="replace").split():
             case ["ERROR", *words]:
                 code = (clusterkit.Code.RESOURCE_EXHAUSTED if "full:" in words else
@@ -187,13 +187,9 @@ def _wait_for_turn(client: clusterkit.Client, name: str, holder: str, lease: int
             case ["holds", token, milliseconds]:
                 held = Held(name, int(token), lease, asked + int(milliseconds) / 1000)
                 record = f"{name} {holder} wait {lease}"
-            # The other answers are the lock's state, from a service that has no queues yet.
-            case _ if not wrote:
-                record = f"{name} {holder} {lease}"
-            case [token, owner] if owner == holder:
-                held = Held(name, int(token), lease, asked + lease)
             case _:
-                watched = name
+                raise clusterkit.Error(clusterkit.Code.FAILED_PRECONDITION,
+                                       f"{name}: the service has no queues yet: try again")
         # With less of its lease left, a caller first renews it.
         if held and held._left() > lease / 3:
             return held

@@ -22,16 +22,6 @@ namespace ck = clusterkit;
 
 namespace {
 
-// Each node says in its metadata that it can execute "wait" records. A node of the first version
-// would skip them, and its copies would differ from the others.
-constexpr char kQueues[] = "lock-queues";
-
-bool AllNodesQueue(const ck::Node& node) {
-  const auto view = node.view();
-  return std::ranges::all_of(
-      view->nodes(), [](const auto& member) { return member->details.metadata.contains(kQueues); });
-}
-
 absl::StatusOr<int> MaxLease() {
   const char* const text = std::getenv("MAX_LEASE");
   int seconds = 30;
@@ -66,25 +56,21 @@ int main(int argc, char** argv) {
   options->security = tls->nodes.get();
   options->client_security = tls->clients.get();
   options->serve_clients = true;
-  options->node.details.metadata[kQueues] = "yes";
+  options->node.details.metadata["lock-queues"] = "yes";  // Nodes of 0.4.0 look for it.
   options->check_record = [most = *max_lease](std::string_view record) {
     return lock_service::CheckLease(record, most);
   };
   OutlastForgottenLeases(*options, *max_lease);
 
-  const ck::Node* node = nullptr;  // Queries come only while the server runs.
-  const auto answer = [&node](const ck::SlotData& data, std::string_view query) {
-    return lock_service::Answer(data, query, [&node] { return AllNodesQueue(*node); });
-  };
   const std::string path = absl::StrCat(options->directory, "/locks-", options->port);
   const auto stores = ck::RocksStore::ForEachShard(
       {.path = path,
        .on_notice = [](const absl::Status& notice) { std::cerr << notice << "\n"; },
        .next_wake = lock_service::NextEnd,
        .wake = lock_service::Expire},
-      lock_service::Apply, answer);
+      lock_service::Apply, lock_service::Answer);
   const auto server = ck::Server::Start(*options, *stores);
-  if (!server.ok()) return std::cerr << server.status() << "\n", 1;
-  node = &(*server)->node();
+  if (!server.ok())
+    return std::cerr << server.status() << "\n", IsCancelled(server.status()) ? 0 : 1;
   return (*server)->Run();
 }

@@ -101,7 +101,8 @@ int main(int argc, char** argv) {
   const auto stores = ck::RocksStore::ForEachShard(
       {.path = path, .on_notice = warn, .next_wake = NextEnd, .wake = Expire}, Apply, Answer);
   static const auto kServer = ck::ServerThread::Start(*options, *stores);
-  if (!kServer.ok()) return std::cerr << kServer.status() << "\n", 1;
+  if (!kServer.ok())
+    return std::cerr << kServer.status() << "\n", IsCancelled(kServer.status()) ? 0 : 1;
   for (const int number : {SIGTERM, SIGINT}) std::signal(number, [](int) { (*kServer)->Stop(); });
 
   auto client = ck::Client::Connect({{options->host, options->port}},

@@ -3,17 +3,10 @@
 
 #include <iostream>
 
-#include "clusterkit/describe.h"
 #include "clusterkit/server/server.h"
 #include "clusterkit/slot.h"
 #include "clusterkit/tls/environment.h"
 #include "sharded_counter/counters.h"
-
-// The log goes to standard error. Scripts for the older mode, without seeds, also read the events.
-static void PrintEvents(clusterkit::ServerOptions& options) {
-  options.on_event = [](const auto& event) { std::cout << Describe(event) << std::endl; };
-  options.on_record_event = [](const auto& event) { std::cout << event.text << std::endl; };
-}
 
 int main(int argc, char** argv) {
   auto options = clusterkit::ServerOptions::FromCommandLine(argc, argv);
@@ -21,7 +14,6 @@ int main(int argc, char** argv) {
     return std::cout << options.status().message() << "\n", 0;
   }
   if (!options.ok()) return std::cerr << options.status().message() << "\n", 2;
-  if (options->seeds.empty()) PrintEvents(*options);
   const auto tls = clusterkit::tls::FromEnvironment();
   if (!tls.ok()) return std::cerr << tls.status() << "\n", 1;
   options->security = tls->nodes.get();

@@ -1,4 +1,5 @@
 #include "core/watch.h"
+#include "sim/checkers/checkers.h"
 
 #include <cstdio>
 #include <cstdlib>

@@ -11,6 +11,7 @@
 #include "clusterkit/persistent_state.h"
 #include "clusterkit/sim/checkers.h"
 #include "clusterkit/time.h"
+#include "sim/checkers/checkers.h"
 
 namespace clusterkit::fuzz {
 

@@ -8,6 +8,7 @@
 #include "absl/strings/str_cat.h"
 #include "base/check.h"
 #include "core/formats.h"
+#include "sim/checkers/checkers.h"
 
 namespace clusterkit::fuzz {
 namespace {

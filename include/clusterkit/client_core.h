@@ -46,7 +46,6 @@ struct ClientCoreOptions {
 // Returns true if a read with `until_not` timed out while the primary was watching, so nothing has
 // changed. Any other DeadlineExceeded of such a read means an outage, during which the answer may
 // have changed. A primary that is cut off from its cluster still counts as watching for up to 5 s.
-// A node of release 0.3 counts as watching for as long as it answers pings.
 bool IsUnchanged(const absl::Status& status);
 
 // For one thread at a time. After one or more inputs call Poll(), and do what it returns.

@@ -81,9 +81,7 @@ struct Hello {
   std::string cluster_name = {};
   uint64_t max_request_bytes = 0;
   uint64_t max_frame_bytes = 0;
-  bool names_owners = false;
-  bool extends_reads = false;
-  bool tracks_calls = false;
+  bool tracks_calls = true;
   friend bool operator==(const Hello&, const Hello&) = default;
 };
 
@@ -120,7 +118,6 @@ struct Answers {
   absl::Time time = {};
   std::optional<Hello> hello = {};
   std::optional<Table> table = {};
-  bool lacks_once = false;
   std::string farewell = {};
   std::optional<Version> version = {};
   std::vector<uint64_t> waiting = {};

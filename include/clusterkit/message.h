@@ -8,7 +8,6 @@
 #include <optional>
 #include <string>
 #include <string_view>
-#include <utility>
 #include <variant>
 #include <vector>
 
@@ -97,9 +96,6 @@ struct Goodbye {
 
 // --- Bodies --------------------------------------------------------------------------------
 
-// In one heartbeat.
-inline constexpr size_t kMaxCopySets = 512;
-
 // What the sender thinks of a third node.
 struct GossipEntry {
   NodeId id;
@@ -140,13 +136,6 @@ struct Heartbeat {
   // PONG names them: ascending, all of them.
   bool asks_voters = false;
   std::vector<Voter> voters = {};
-  // PING: the sender is a voter that has to learn which sets of copies the others hold, of the
-  // shards after `copies_after`, or of all. The PONG names up to kMaxCopySets of them, ascending by
-  // shard, and says whether there are more.
-  bool asks_copies = false;
-  std::optional<ShardId> copies_after = std::nullopt;
-  std::vector<VoteRecord> copies = {};
-  bool more_copies = false;
   std::vector<GossipEntry> gossip;
   // Who knows such a node forgets it, too. The receiver may be among them.
   std::vector<ForgottenNode> forgotten;
@@ -201,10 +190,6 @@ struct FailoverAuthRequest {
 struct FailoverAuthAck {
   ShardId shard;
   Epoch epoch;
-  CopySet copies = {};  // The set that the voter holds for the shard.
-  // How many voters the voter knows; the candidate needs a majority of that many. Only for nodes
-  // that do not say whom they count (Header::voters_digest). Otherwise zero.
-  uint32_t voters = 0;
   friend bool operator==(const FailoverAuthAck&, const FailoverAuthAck&) = default;
 };
 
@@ -222,7 +207,6 @@ enum class VoteRefusal : uint8_t {
   kNeverSynced,       // The candidate holds no complete copy.
   kFresherSibling,    // A sibling that can stand has more data.
   kRoundTooLong,      // Over kLongestRound.
-  kNotConfirmed,      // I have not heard a majority recently. Only the first release says this.
 };
 
 struct FailoverAuthRefusal {
@@ -238,31 +222,6 @@ struct FailoverAuthWithdraw {
   ShardId shard;
   Epoch epoch;
   friend bool operator==(const FailoverAuthWithdraw&, const FailoverAuthWithdraw&) = default;
-};
-
-// A primary asks the voters to accept a set of copies for its shard, which the header names.
-// Repeated until a majority has answered.
-struct CopiesProposal {
-  CopySet set;
-  friend bool operator==(const CopiesProposal&, const CopiesProposal&) = default;
-};
-
-// Why a voter did not accept a set of copies.
-enum class CopiesRefusal : uint8_t {
-  kNone,        // Accepted.
-  kNotVoter,    // I have no vote.
-  kAbstaining,  // I do not know yet what the other voters have accepted.
-  kVotedLater,  // I voted in an election after that of the primary.
-  kHoldsLater,  // I have accepted a later set.
-  kNoRoom,      // I hold sets of as many shards as I can.
-};
-
-struct CopiesAnswer {
-  ShardId shard;
-  Epoch term;  // These two name the set.
-  uint64_t version = 0;
-  CopiesRefusal refusal = CopiesRefusal::kNone;
-  friend bool operator==(const CopiesAnswer&, const CopiesAnswer&) = default;
 };
 
 // "Somebody holds this under a greater config epoch than you think."
@@ -299,7 +258,6 @@ struct SlotMoveStep {
     kDrop,  // Nothing was sent: expect them no more.
   } step = Step::kOpen;
   SlotSet slots;
-  bool tainted = false;  // The source may lack safe writes; see CopySet::tainted.
   friend bool operator==(const SlotMoveStep&, const SlotMoveStep&) = default;
 };
 
@@ -352,10 +310,6 @@ struct Header {
   // Digest of the voters that the sender counts; see VoterSets. Zero: it does not say.
   uint64_t voters_digest = 0;
   bool abstaining = false;  // Is a voter, but may not vote yet; see VoterAdmission.
-  // The sender took the place of a voter, and has not learned what that voter knew.
-  bool inherits_vote = false;
-  // Voters were lost. It does not know yet which sets of copies these had accepted.
-  bool lost_voters = false;
   // The sender, a replica, is to drop its copy, and waits until no safe write depends on that copy.
   // And the answer of its primary.
   bool leaves_shard = false;
@@ -367,10 +321,10 @@ struct Header {
   friend bool operator==(const Header&, const Header&) = default;
 };
 
-using MessageBody = std::variant<Heartbeat, SuspicionReport, FailNotice, ProgressReport,
-                                 FailoverAuthRequest, FailoverAuthAck, FailoverAuthRefusal,
-                                 FailoverAuthWithdraw, SlotUpdate, StandRequest, PauseRequest,
-                                 SlotMoveStep, SlotMoveAnswer, CopiesProposal, CopiesAnswer>;
+using MessageBody =
+    std::variant<Heartbeat, SuspicionReport, FailNotice, ProgressReport, FailoverAuthRequest,
+                 FailoverAuthAck, FailoverAuthRefusal, FailoverAuthWithdraw, SlotUpdate,
+                 StandRequest, PauseRequest, SlotMoveStep, SlotMoveAnswer>;
 
 struct Message {
   Header header;
@@ -398,10 +352,8 @@ enum class MessageKind : uint8_t {
   kPause,
   kSlotMove,
   kSlotMoveAnswer,
-  kCopies,
-  kCopiesAnswer,
 };
-inline constexpr size_t kMessageKinds = 17;
+inline constexpr size_t kMessageKinds = 15;
 std::string_view MessageKindName(MessageKind kind);
 MessageKind KindOf(const Message& message);
 

@@ -111,7 +111,7 @@ struct Metrics {
     friend bool operator==(const Traffic&, const Traffic&) = default;
   };
 
-  // --- Traffic: by Node; NodeCore leaves these at zero, for it sees no bytes -----------------
+  // --- Traffic -------------------------------------------------------------------------------
   std::array<Traffic, kFrameKinds> sent{}, received{};  // By FrameKind.
   uint64_t bytes_unreadable = 0;                        // Of frames that the codec refused.
 
@@ -174,7 +174,6 @@ struct Metrics {
     int64_t lease_left = 0;  // Nanoseconds; negative: lapsed for so long.
     bool has_lease = false;  // False: there has been none in this term; left is 0.
     bool primary = false, voter = false, abstaining = false, state_ok = false;
-    bool lost_voters = false;  // This node has yet to learn what lost voters knew.
     bool campaigning = false;  // Votes are being asked for.
     bool host_stalled = false, data_missing = false;
     // By Node.

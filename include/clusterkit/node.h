@@ -20,13 +20,17 @@
 #include "clusterkit/cluster_view.h"
 #include "clusterkit/codec.h"
 #include "clusterkit/dialect.h"
+#include "clusterkit/event.h"
 #include "clusterkit/event_loop.h"
+#include "clusterkit/fault_injection.h"
 #include "clusterkit/group_handle.h"
 #include "clusterkit/metrics.h"
-#include "clusterkit/node_core.h"
+#include "clusterkit/node_status.h"
 #include "clusterkit/observer.h"
 #include "clusterkit/options.h"
 #include "clusterkit/ownership.h"
+#include "clusterkit/record.h"
+#include "clusterkit/replication_status.h"
 #include "clusterkit/state_store.h"
 #include "clusterkit/trace.h"
 #include "clusterkit/transport.h"
@@ -34,9 +38,7 @@
 
 namespace clusterkit {
 
-class TokenTable;
-
-// A NodeCore with its effects carried out. Loop thread only, except where noted. A Node starts
+// One member of a cluster. Loop thread only, except where noted. A Node starts
 // no thread, but for the calls to an arbiter, and never logs: it reports by Events. Only a broken
 // invariant aborts the process.
 class Node {
@@ -49,7 +51,7 @@ class Node {
     StateStore* store = nullptr;
     Observer* observer = nullptr;  // May be null.
     TraceSink* trace = nullptr;    // Null: nothing is traced.
-    bool thorough = false;         // See NodeCore::SetThorough.
+    bool thorough = false;         // For tests: checks all invariants after each step.
   };
 
   // Loads the state, or draws an identity and saves it, then listens on options.bus_listen, or on
@@ -72,8 +74,6 @@ class Node {
   // Guards, owners, members and the configuration, from JoinGroup on. The handle may outlive the
   // node. It reads the loop's clock, so do not destroy the loop while another thread is in a call.
   GroupHandle group() const;
-  // For the library. Hosts do not call this.
-  std::shared_ptr<const TokenTable> tokens() const;
 
   // --- Groups: docs/groups.md --------------------------------------------------------------
   // Has this node join a group, whose members share slots and hold no data. The host owes the node
@@ -144,13 +144,6 @@ class Node {
   // here after the target acknowledged them. `number`: that of the SlotTransferDue which named the
   // slots; a part of them will do. No effect if that transfer is void by now.
   void ReportSlotsTransferred(uint64_t number, const SlotSet& slots);
-  // A Service with many shards tells of its replicas. Other hosts do not call this.
-  void ReportHosting(std::shared_ptr<const record::HostReport> report);
-  // A Service tells where its seeds lead. Other hosts do not call this.
-  void UseSeedPort(absl::FunctionRef<void(record::SeedPort&, Instant now)> use);
-  // Calls `watcher` whenever view() has changed, before the events of that change, under the rules
-  // of Observer::OnEvent. Replaces the watcher before. A Service with many shards sets one.
-  void WatchViews(std::function<void()> watcher);
 
   // --- Commands ----------------------------------------------------------------------------
   // A command that does not return OK has changed nothing. Each of them returns Unavailable if the
@@ -316,6 +309,7 @@ class Node {
   const Options& options() const;
 
  private:
+  friend struct NodeInternals;
   class Impl;
   explicit Node(std::unique_ptr<Impl> impl);
   std::unique_ptr<Impl> impl_;

@@ -152,10 +152,6 @@ struct Options {
 
   // --- The record: docs/safe_writes.md ---------------------------------------------------------
 
-  // A cluster with safe writes switches to a record, for good, when all its nodes allow that. While
-  // one node does not, the cluster keeps the rules of release 0.1, and can go back to that release.
-  // Read once, at the start, and without effect on a node that has once begun to switch.
-  bool allow_record = true;
   // The cluster chooses the greatest odd number of voters up to this. 1 to 15. The record holds the
   // value in force, which changes when all members that are online have another, equal value.
   int max_voters = 5;
@@ -167,7 +163,7 @@ struct Options {
   // `min_copies`. So the number rises as nodes join, and no failure lowers it.
   bool min_copies_rises = false;
   // The cluster keeps a record also without `safe_writes`, for ownership and failover alone. Set it
-  // alike on all nodes. Needs `allow_record`, and no `redis_peers`.
+  // alike on all nodes. It cannot be combined with `redis_peers`.
   bool use_record = false;
   // In a cluster with a record, a node that falls silent fails after about 0.7 s, or later where
   // the network or the machines have lately been uneven. This node then sends five small messages a

@@ -76,7 +76,7 @@ struct Ownership {
   // Divides the slots into this many partitions, from 1 to kMaxPartitions. A partition always moves
   // as a whole, and the members share the partitions evenly. With 0, each slot moves by itself.
   //
-  // Give all members the same number, and set it only after no member runs release 0.3 any more.
+  // Give all members the same number.
   // While the numbers differ, only the members with the most common number own slots. The setting
   // takes up one entry of NodeDetails::metadata.
   int partitions = 0;

@@ -31,7 +31,8 @@ struct NodeRecord {
   friend bool operator==(const NodeRecord&, const NodeRecord&) = default;
 };
 
-// Which elections of a shard may have been won with this node's vote. See VoteLedger::Counts.
+// Which elections of a shard may have been won with this node's vote. Only files of releases up
+// to 0.4 have this, like sets of copies, LostVoters, `gave_up` and `provisional`.
 struct VoteDoubt {
   Epoch undecided;  // The last one; zero: none.
   Epoch before;     // And the one before that.
@@ -50,7 +51,7 @@ struct VoteRecord {
   friend bool operator==(const VoteRecord&, const VoteRecord&) = default;
 };
 
-// Voters were lost, and what they knew of sets of copies is still to be learned. See VoterHearing.
+// Voters were lost, and what they knew of sets of copies is still to be learned.
 struct LostVoters {
   // A list of this length may be incomplete.
   static constexpr size_t kMostUnheard = 256;
@@ -62,7 +63,7 @@ struct LostVoters {
   friend bool operator==(const LostVoters&, const LostVoters&) = default;
 };
 
-// How far a new voter has come. See VoterAdmission.
+// How far a new voter has come.
 struct VoterMemory {
   bool admitted = false;  // This node is a voter that may use its vote.
   // It is not, and took the place of a voter: what that one knew is still to be learned.

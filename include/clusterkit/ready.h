@@ -29,7 +29,7 @@ struct Outbound {
   Frame frame;
 };
 struct SaveRequest {
-  uint64_t number = 0;  // Grows by one. Report it back through NodeCore::OnSaved.
+  uint64_t number = 0;  // Grows by one.
   PersistentState state;
   // Epochs and votes: what follows must wait until this is durable. Otherwise a late or lost
   // write is harmless, and nothing waits.

@@ -76,7 +76,7 @@ struct RecordEvent {
     kRefused,       // The voters have refused a command of this node, or have not answered in time.
     kShardWaits,    // No copy of this node's shard is known to have all safe writes.
     kReadmitting,   // The state of this node is a copy, or went back in time, and it does not vote.
-    kNotCarried,    // This node cannot carry a record, or the cluster cannot switch to one.
+    kNotCarried,    // The cluster cannot switch to a record yet.
     kMisplaced,     // This node, the controller, cannot place the shards as it should.
     kOtherCluster,  // See RecordStatus::other_cluster and groups_merged.
     kStartedOver,   // This node has given up its cluster, and looks for one by its seeds.

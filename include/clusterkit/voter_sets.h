@@ -35,12 +35,8 @@ class VoterSets {
   // `voters`, here and below: ascending, no node twice.
   static uint64_t Digest(const std::vector<Voter>& voters);
 
-  // Whom this node counts from now on: the voters of its view of whom `counts` is true. Of the
-  // others it says so. True if anything has changed.
-  bool Follow(const ClusterView& view, absl::FunctionRef<bool(const NodeView&)> counts);
-  bool Follow(const ClusterView& view) {
-    return Follow(view, [](const NodeView&) { return true; });
-  }
+  // Whom this node counts from now on: the voters of its view. True if anything has changed.
+  bool Follow(const ClusterView& view);
   void Follow(std::vector<Voter> voters);
   // Whom a peer counts, by its own word.
   void Learn(std::vector<Voter> voters);
@@ -50,11 +46,6 @@ class VoterSets {
   bool Knows(uint64_t digest) const { return Find(digest) != nullptr; }
   // How many voters a set has; zero if it is not known.
   size_t CountOf(uint64_t digest) const;
-  // Whether who counts this set knows `node` as a voter, and does not count it; see
-  // VoteLedger::Doubt. False if the set is not known.
-  bool Doubts(uint64_t digest, const NodeId& node) const;
-  // Whether this set names the voters of `view` and no others, whichever of them it doubts.
-  bool NamesVotersOf(uint64_t digest, const ClusterView& view) const;
 
   struct Answer {
     NodeId voter;
@@ -64,9 +55,6 @@ class VoterSets {
   // The latest moment since which a majority has answered; empty if no majority has. `answers`: one
   // for each voter at most. Answers of voters whose sets are not known do not count.
   std::optional<Instant> MajoritySince(const std::vector<Answer>& answers) const;
-  // Whether a majority has answered to which a voter belongs that `wanted` is true of.
-  bool HasMajorityWith(const std::vector<Answer>& answers,
-                       absl::FunctionRef<bool(const Answer&)> wanted) const;
 
  private:
   struct Set {

@@ -52,21 +52,24 @@ class Contacts:
     def on_frame(self, link: Link, frame: Any, now: float) -> Optional[Error]:
         """Returns why the link is of no use, if it is not."""
         is_first = link.hello is None
-        if refusal := (self._check_name(frame) if is_first else None) or self._pin(frame):
+        if refusal := (self._check_hello(frame) if is_first else None) or self._pin(frame):
             return refusal
         if is_first:
             link.hello, link.node.trouble = frame.hello, None
             self.effects.notes.append((logging.INFO, link.node.quote("connected")))
         link.owes_since, link.pinged = math.inf, False
-        link.clock_origin, link.lacks_once = frame.time - int(now * 1e9), frame.lacks_once
+        link.clock_origin = frame.time - int(now * 1e9)
         if frame.HasField("version"):
             link.version = Version(frame.version.cluster, frame.version.generation,
                                    frame.version.number)
         return None
 
-    def _check_name(self, frame: Any) -> Optional[Error]:
+    def _check_hello(self, frame: Any) -> Optional[Error]:
         if not frame.HasField("hello"):
             return Error(Code.FAILED_PRECONDITION, "the node has sent no hello")
+        if not frame.hello.tracks_calls:
+            return Error(Code.FAILED_PRECONDITION,
+                         "this node runs a release before 0.4.0: upgrade it")
         name = frame.hello.cluster_name
         if self.cluster_name is None:
             self.cluster_name = name
@@ -118,10 +121,7 @@ class Contacts:
             link.pinged = self.frame_for(link, 0, now).ping = True
 
     def cancel(self, link: Link, number: int, now: float) -> None:
-        if link.hello.tracks_calls:
-            self.frame_for(link, _CANCEL_BYTES, now).cancel.append(number)
-        else:  # The node owes a frame, and no call is left that would ask for one.
-            self.ping(link, now)
+        self.frame_for(link, _CANCEL_BYTES, now).cancel.append(number)
 
     def dial(self, node: Node, now: float) -> None:
         if node.link:
@@ -156,10 +156,9 @@ class Contacts:
         self.watch_soon(now)
         usable = []
         for node in self._directory.copies_of(slot):
-            link = node.ready_link()
             if node.trouble:
                 self.dial(node, now)
-            elif node.is_prompt(now) and (not link or link.hello.extends_reads):
+            elif node.is_prompt(now):
                 usable.append(node)
         return usable
 

@@ -195,9 +195,6 @@ class Core:
         self._retry(call, reason, now, at_once=call.hops <= _FREE_HOPS)
 
     def _retry(self, call: Call, reason: str, now: float, at_once: bool = False) -> None:
-        if call.in_doubt and call.since is None:
-            return self._fail(call, Code.UNKNOWN, reason + "; a cluster without a record cannot "
-                                                           "tell a repeat from a new write", now)
         if not call.in_doubt:
             call.since = None  # No shard has seen it, so it is as good as new.
         call.reason, call.renewed_at = reason, -math.inf
@@ -334,7 +331,7 @@ class Core:
             if now >= contacts.table_at:
                 contacts.ping(late, now)
         node = self._next_node(call, now)
-        if not node or node is late.node or (call.write and call.since is None):
+        if not node or node is late.node:
             return
         if link := node.ready_link():
             call.in_doubt = call.write
@@ -343,9 +340,11 @@ class Core:
             contacts.dial(node, now)
 
     def _attempt(self, call: Call, link: Link, now: float) -> None:
-        if refusal := _refusal(call, link):
-            return self._fail(call, refusal.code, refusal.text, now)
-        if call.write and call.since is None and not link.lacks_once:
+        if call.size > (most := link.hello.max_request_bytes):
+            return self._fail(call, Code.INVALID_ARGUMENT,
+                              f"a request of {call.size} bytes, the limit is {most} "
+                              "(ServiceOptions::max_request_bytes)", now)
+        if call.write and call.since is None:
             origin, until = self._hints.get(call.slot, (0, -math.inf))
             since = (origin if now < until else link.clock_origin) + int(now * 1e9)
             call.since = min(since, 2**63 - 1)
@@ -372,17 +371,15 @@ class Core:
         remaining = call.deadline - now
         if call.since is not None:
             request.once, request.since = True, call.since
-        # A write that cannot be repeated elsewhere has to be refused soon by a cut-off node.
-        if link.hello.tracks_calls and (call.since is not None or not call.write):
-            # The node gives up a little before the caller does, so that the caller hears the cause.
-            timeout = remaining - min(remaining / 8, 0.25)
-            request.timeout_ms = max(int(1000 * min(timeout, _LONGEST_WAIT)), 1)
-            call.spent_at = now + timeout - 0.001  # The wire has whole milliseconds.
+        # The node gives up a little before the caller does, so that the caller hears the cause.
+        timeout = remaining - min(remaining / 8, 0.25)
+        request.timeout_ms = max(int(1000 * min(timeout, _LONGEST_WAIT)), 1)
+        call.spent_at = now + timeout - 0.001  # The wire has whole milliseconds.
         if call.waits:
             request.until_not = call.until_not
             request.wait_ms = math.ceil(1000 * min(remaining + 0.001, _LONGEST_WAIT))
             self.contacts.watch_soon(now)
-        elif call.max_age is not None and link.hello.extends_reads:
+        elif call.max_age is not None:
             age = min(call.max_age, self.last_answers.max_age(call.slot, link, now), 1e9)
             request.at_replica, request.max_age_us = True, int(1e6 * age)
 
@@ -393,19 +390,4 @@ def _is_watched(call: Call, now: float) -> bool:
     link = call.link
     if not link or now >= link.owes_since + _WATCH_GAP:
         return False
-    # A node of release 0.3 does not say when a read begins to wait.
-    return not link.hello.tracks_calls or link in call.watchers
-
-
-def _refusal(call: Call, link: Link) -> Optional[Error]:
-    """Why the node of this link would never take the call."""
-    hello = link.hello
-    if call.size > hello.max_request_bytes:
-        return Error(Code.INVALID_ARGUMENT,
-                     f"a request of {call.size} bytes, the limit is {hello.max_request_bytes} "
-                     "(ServiceOptions::max_request_bytes)")
-    if ((call.owner and not hello.names_owners)
-            or ((call.waits or call.page) and not hello.extends_reads)):
-        return Error(Code.UNIMPLEMENTED,
-                     link.node.quote("this node lacks such calls: upgrade it to release 0.3"))
-    return None
+    return link in call.watchers

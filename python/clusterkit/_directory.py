@@ -55,7 +55,6 @@ class Link:
         self.owes_since = now  # Since when the node owes a frame. Infinite: it owes none.
         self.pinged = False  # Since its last frame.
         self.clock_origin = 0  # The node's nanoseconds when the client's clock was zero.
-        self.lacks_once = False
         self.version: Optional[Version] = None  # The last that it has shown.
 
     def is_open(self) -> bool:

@@ -24,7 +24,7 @@ SCHEMA = {
     "Request": "number:uint64 slot:uint32 data:bytes write:bool fast:bool once:bool since:sfixed64 "
                "owner:bool wait_ms:uint32 until_not:bytes at_replica:bool max_age_us:uint64 "
                "page:bool timeout_ms:uint32",
-    "Answers": "answers:*Answer time:sfixed64 hello:Hello table:Table lacks_once:bool "
+    "Answers": "answers:*Answer time:sfixed64 hello:Hello table:Table reserved "
                "farewell:bytes version:Version waiting:*uint64",
     "Version": "cluster:fixed64 generation:uint64 number:uint64 lasting_id:fixed64",
     "Hello": "cluster_name:bytes max_request_bytes:uint64 max_frame_bytes:uint64 names_owners:bool "
@@ -42,6 +42,8 @@ def _message_classes() -> dict[str, Any]:
     for name, fields in SCHEMA.items():
         described = file.message_type.add(name=name)
         for number, text in enumerate(fields.split(), 1):
+            if text == "reserved":
+                continue
             key, kind = text.replace("*", "").split(":")
             field = described.field.add(name=key, number=number)
             field.label = field.LABEL_REPEATED if "*" in text else field.LABEL_OPTIONAL

@@ -106,7 +106,7 @@ void ClientCore::Impl::Suspect(Calls::iterator entry, KnownNode& node, Instant n
     if (now >= table_at_ && !std::exchange(node.pinged, true)) FrameFor(node, 0, now).ping = true;
   }
   KnownNode* const next = NextNode(open, now);
-  if (next == nullptr || next == &node || (open.call.write && !open.since)) return;
+  if (next == nullptr || next == &node) return;
   if (!next->ready()) return Dial(*next, now);
   open.in_doubt = open.call.write;
   Attempt(entry, *next, now);
@@ -132,8 +132,7 @@ client::KnownNode* ClientCore::Impl::NextCopy(const OpenCall& open, Instant now)
     const bool is_near =
         open.copies_tried == 0 && !options_.zone.empty() && node->zone == options_.zone;
     if (!node->trouble.ok()) Dial(*node, now);
-    if (IsPrompt(*node, now) && (!open.link || node->link != open.link) &&
-        (!node->hello || node->hello->extends_reads))
+    if (IsPrompt(*node, now) && (!open.link || node->link != open.link))
       (is_near ? near : far).push_back(node);
   }
   const auto& best = near.empty() ? far : near;
@@ -152,17 +151,7 @@ void ClientCore::Impl::Attempt(Calls::iterator entry, KnownNode& node, Instant n
                 absl::StrCat("a request of ", bytes, " bytes, the limit is ",
                              hello.max_request_bytes, " (ServiceOptions::max_request_bytes)"));
   }
-  if (call.owner && !hello.names_owners) {
-    return Fail(entry, absl::StatusCode::kUnimplemented,
-                client::Quote(node, "this node names no owners: upgrade it to release 0.3"));
-  }
-  if ((call.until_not || call.page) && !hello.extends_reads) {
-    return Fail(
-        entry, absl::StatusCode::kUnimplemented,
-        client::Quote(node,
-                      "this node knows neither until_not nor ReadAll: upgrade it to release 0.3"));
-  }
-  if (call.write && !open.since && !node.lacks_once) {
+  if (call.write && !open.since) {
     const auto hint = hints_.find(call.slot);
     const bool hinted = hint != hints_.end() && now < hint->second.until;
     open.since = (hinted ? hint->second.clock_origin : node.clock_origin) + now.since_origin;
@@ -187,17 +176,14 @@ void ClientCore::Impl::Attempt(Calls::iterator entry, KnownNode& node, Instant n
           .requests.emplace_back(client::Request{entry->first, call.slot, call.data, call.write,
                                                  call.fast, open.since, call.owner});
   request.page = call.page;
-  // A write without `since` gets no timeout. It cannot move to another node until it is refused.
-  if (hello.tracks_calls && (!call.write || open.since)) {
-    const absl::Duration time = client::TimeForAttempt(call.deadline - now);
-    request.timeout = std::min(time, client::kLongestWait);
-    open.spent_at = now + time - absl::Milliseconds(1);  // The wire has whole milliseconds.
-  }
+  const absl::Duration time = client::TimeForAttempt(call.deadline - now);
+  request.timeout = std::min(time, client::kLongestWait);
+  open.spent_at = now + time - absl::Milliseconds(1);  // The wire has whole milliseconds.
   if (call.until_not) {
     request.until_not = call.until_not;
     request.wait = std::min(call.deadline - now + absl::Milliseconds(1), client::kLongestWait);
     watch_at_ = std::min(watch_at_, now + client::kBetweenWatches);
-  } else if (call.max_age && hello.extends_reads) {
+  } else if (call.max_age) {
     request.max_age = std::min(*call.max_age, last_answers_.MaxAge(call.slot, link, now));
   }
 }
@@ -227,13 +213,7 @@ void ClientCore::Impl::SendCancels(Instant now) {
   static_assert(client::kBatchBytes / kNumberBytes <= client::kMaxBatch);
   for (const auto& [link, number] : std::exchange(cancels_, {})) {
     KnownNode* const node = directory_.Find(link);
-    if (node == nullptr || !node->hello) continue;
-    if (node->hello->tracks_calls) {
-      FrameFor(*node, kNumberBytes, now).cancel.push_back(number);
-    } else if (!std::exchange(node->pinged, true)) {
-      // The node owes a frame, and no call is left that would ask for one.
-      FrameFor(*node, 0, now).ping = true;
-    }
+    if (node != nullptr && node->hello) FrameFor(*node, kNumberBytes, now).cancel.push_back(number);
   }
 }
 

@@ -88,7 +88,7 @@ void ClientCore::Impl::OnAnswers(LinkId link, client::Answers answers, Instant n
   const bool is_first = !node->ready();
   absl::Status usable;
   if (is_first) {
-    usable = answers.hello ? CheckName(*answers.hello)
+    usable = answers.hello ? CheckHello(*answers.hello)
                            : absl::FailedPreconditionError("the node has sent no hello");
   }
   if (usable.ok()) usable = Pin(answers.version);
@@ -102,7 +102,6 @@ void ClientCore::Impl::OnAnswers(LinkId link, client::Answers answers, Instant n
   node->awaited_since = Instant::InfiniteFuture();
   node->pinged = false;
   node->clock_origin = answers.time - now.since_origin;
-  node->lacks_once = answers.lacks_once;
   if (answers.version) node->version = answers.version;
   const bool behind = answers.version && directory_.IsBehind(*node);
   if (answers.table && !behind) {
@@ -118,7 +117,9 @@ void ClientCore::Impl::OnAnswers(LinkId link, client::Answers answers, Instant n
   if (!answers.farewell.empty()) Lose(*node, absl::UnavailableError(answers.farewell), now);
 }
 
-absl::Status ClientCore::Impl::CheckName(const client::Hello& hello) {
+absl::Status ClientCore::Impl::CheckHello(const client::Hello& hello) {
+  if (!hello.tracks_calls)
+    return absl::FailedPreconditionError("this node runs a release before 0.4.0: upgrade it");
   if (!options_.cluster_name) options_.cluster_name = hello.cluster_name;
   if (hello.cluster_name != *options_.cluster_name) {
     return absl::FailedPreconditionError(
@@ -265,10 +266,6 @@ void ClientCore::Impl::Retry(Calls::iterator entry, std::string reason, bool at_
   OpenCall& open = entry->second;
   open.link.reset();
   open.renewed_at = Instant::InfinitePast();
-  if (open.in_doubt && !open.since) {
-    return Fail(entry, absl::StatusCode::kUnknown,
-                reason + "; a cluster without a record cannot tell a repeat from a new write");
-  }
   if (!open.in_doubt) open.since.reset();  // No shard has seen it, so it is as good as new.
   open.reason = std::move(reason);
   // An attempt that has waited at a node, for a change or for a failover, has had its pause.
@@ -305,8 +302,7 @@ bool ClientCore::Impl::IsWatched(const OpenCall& open, Instant now) const {
   if (now < open.renewed_at + kGap) return true;
   const KnownNode* const node = open.link ? directory_.Find(*open.link) : nullptr;
   if (node == nullptr || !node->hello || now >= node->awaited_since + kGap) return false;
-  // A node of release 0.3 does not say when a read begins to wait.
-  return !node->hello->tracks_calls || std::ranges::contains(open.watchers, open.link);
+  return std::ranges::contains(open.watchers, open.link);
 }
 
 void ClientCore::Impl::Expire(Calls::iterator entry, Instant now) {

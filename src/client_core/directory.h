@@ -30,8 +30,7 @@ struct KnownNode {
   Instant awaited_since = Instant::InfiniteFuture();
   bool pinged = false;      // Since its last frame.
   absl::Time clock_origin;  // The node's time when the client's clock was zero.
-  bool lacks_once = false;
-  absl::Status trouble;  // Why the last link ended, until another one is greeted.
+  absl::Status trouble;     // Why the last link ended, until another one is greeted.
   Backoff backoff;
   Instant dial_at = Instant::InfinitePast();  // Not before.
 };

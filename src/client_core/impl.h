@@ -92,7 +92,7 @@ class ClientCore::Impl {
     Instant until;
   };
 
-  absl::Status CheckName(const client::Hello& hello);
+  absl::Status CheckHello(const client::Hello& hello);
   // FailedPrecondition: the node is of another cluster than the first that has shown its id.
   absl::Status Pin(const std::optional<client::Version>& version);
   std::optional<Calls::iterator> Find(uint64_t number);

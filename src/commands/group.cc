@@ -13,13 +13,6 @@
 namespace clusterkit::ctl {
 namespace {
 
-// A node of release 0.3 says only that it does not know the command.
-absl::Status WithWayOut(const absl::Status& error) {
-  if (!absl::IsUnimplemented(error)) return error;
-  return absl::UnimplementedError(absl::StrCat(
-      error.message(), "; upgrade it first, or for the configuration ask an upgraded member"));
-}
-
 bool OthersTakeSlots(const ops::GroupSummary& group, const std::string& id) {
   return std::ranges::any_of(group.members, [&](const ops::GroupSummary::Member& member) {
     return member.node->id() != id && member.TakesSlots();
@@ -59,8 +52,8 @@ absl::Status Yield(const Session& session, const std::optional<std::string>& nam
   v1::OperatorRequest request;
   request.mutable_yield()->set_yields(yields);
   const bool is_first = node.id() == overview.self();
-  CLUSTERKIT_RETURN_IF_ERROR(WithWayOut(
-      (is_first ? session.AskFirst(overview, request) : session.Ask(node, request)).status()));
+  CLUSTERKIT_RETURN_IF_ERROR(
+      (is_first ? session.AskFirst(overview, request) : session.Ask(node, request)).status());
   const std::string who = "member " + ops::Roster(overview).NameOf(node.id());
   if (!yields) {
     session.Say(who + " takes slots again");
@@ -79,7 +72,7 @@ absl::StatusOr<HeardConfig> GetConfig(const Session& session) {
   v1::OperatorRequest request;
   request.mutable_get_config();
   const absl::StatusOr<v1::OperatorResponse> answer = session.AskFirst(overview, request);
-  if (!answer.ok()) return WithWayOut(answer.status());
+  if (!answer.ok()) return answer.status();
   return HeardConfig{answer->config(), overview.spare_voters() < 0};
 }
 
@@ -104,7 +97,7 @@ absl::StatusOr<uint64_t> SetConfig(const Session& session, std::string value,
     return absl::AbortedError(
         absl::StrCat(error.message(), ", so nothing was changed: begin again with ", look));
   }
-  if (!absl::IsUnavailable(error)) return WithWayOut(error);
+  if (!absl::IsUnavailable(error)) return error;
   return absl::UnavailableError(
       absl::StrCat(error.message(), "; the change may take effect or not: see ", look));
 }

@@ -9,8 +9,8 @@
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_replace.h"
 #include "base/status_macros.h"
-#include "clusterkit/placement.h"
 #include "commands/commands.h"
+#include "engine/placement/plan.h"
 #include "model/disk_space.h"
 
 namespace clusterkit::ctl {
@@ -75,11 +75,8 @@ absl::StatusOr<placement::Forecast> ForecastOf(const Overview& overview) {
 
 absl::StatusOr<Overview> LookAtPlacement(const Session& session) {
   CLUSTERKIT_ASSIGN_OR_RETURN(Overview overview, session.Look());
-  if (overview.has_placement()) return overview;
   if (overview.group()) return ops::NotForGroups();
-  return absl::FailedPreconditionError(
-      "this cluster has one shard in each process, and so no placement: only its program moves "
-      "slots (Service::MoveSlots). A cluster that is founded with --seeds places its shards");
+  return overview;
 }
 
 // Placement names nodes by the beginning of their ids.
@@ -189,7 +186,7 @@ absl::Status Rebalance(const Session& session, bool dry_run) {
   return AwaitRest(session);
 }
 
-// Under a controller of release 0.2 a pause holds while any node has it, so all are told.
+// A pause holds while any node has it, so all are told.
 absl::Status SetPaused(const Session& session, bool paused) {
   CLUSTERKIT_ASSIGN_OR_RETURN(const Overview overview, LookAtPlacement(session));
   v1::OperatorRequest request;

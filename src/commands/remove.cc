@@ -164,29 +164,22 @@ absl::Status HandOver(const Session& session, const std::optional<std::string>& 
   if (!node.has_own())
     return absl::UnavailableError("the node does not answer: " + node.unanswered());
   CLUSTERKIT_RETURN_IF_ERROR(ops::CheckHandOver(overview, node.id()));
-  if (overview.has_placement() || roster.LoadOf(node.id()).primaries > 0) {
-    const absl::Duration limit = session.TimeLimit(absl::Minutes(1));
-    v1::OperatorRequest request;
-    request.mutable_hand_over()->set_at_most_ms(LimitInMs(limit));
-    CLUSTERKIT_RETURN_IF_ERROR(session.Ask(node, request).status());
-    const auto handed_over = [&](const Overview& now) -> absl::StatusOr<bool> {
-      const ops::Roster present(now);
-      const Overview::Node* giver = present.Find(node.id());
-      if (giver != nullptr && !giver->own().departure_error().empty())
-        return absl::AbortedError(giver->own().departure_error());
-      return std::ranges::none_of(now.shards(), [&](const Overview::Shard& shard) {
-        const Overview::Node* primary = present.Find(shard.primary());
-        const bool starts = primary != nullptr && primary->has_own() && !shard.led();
-        return shard.primary() == node.id() || shard.successor() == node.id() || starts;
-      });
-    };
-    CLUSTERKIT_RETURN_IF_ERROR(session.Await(limit, "the handover has not ended", handed_over));
-  }
+  const absl::Duration limit = session.TimeLimit(absl::Minutes(1));
+  v1::OperatorRequest request;
+  request.mutable_hand_over();
+  CLUSTERKIT_RETURN_IF_ERROR(session.Ask(node, request).status());
+  const auto handed_over = [&](const Overview& now) {
+    const ops::Roster present(now);
+    return std::ranges::none_of(now.shards(), [&](const Overview::Shard& shard) {
+      const Overview::Node* primary = present.Find(shard.primary());
+      const bool starts = primary != nullptr && primary->has_own() && !shard.led();
+      return shard.primary() == node.id() || shard.successor() == node.id() || starts;
+    });
+  };
+  CLUSTERKIT_RETURN_IF_ERROR(session.Await(limit, "the handover has not ended", handed_over));
   session.Say(absl::StrCat("node ", roster.NameOf(node.id()), " leads no shard"));
-  if (overview.has_placement()) {
-    session.Say("it gets primaries again after its restart, or by " +
-                ops::CommandLine(overview, "rebalance"));
-  }
+  session.Say("it gets primaries again after its restart, or by " +
+              ops::CommandLine(overview, "rebalance"));
   return absl::OkStatus();
 }
 

@@ -5,9 +5,9 @@
 
 #include <variant>
 
-#include "clusterkit/node_core.h"
 #include "clusterkit/slot.h"
 #include "clusterkit/types.h"
+#include "core/node_core.h"
 
 namespace clusterkit {
 

@@ -160,6 +160,7 @@ absl::Status NodeCore::Impl::Depart(Departure kind, absl::Duration at_most, Inst
 absl::Status NodeCore::Impl::Reconfigure(const Options& options, Instant now) {
   Begin(now);
   if (absl::Status status = options.Validate(); !status.ok()) return status;
+  CLUSTERKIT_RETURN_IF_ERROR(CheckCarried(options, process_.store));
   if (options.cluster_name != process_.options.cluster_name ||
       options.max_nodes != process_.options.max_nodes ||
       options.max_first_frame_bytes != process_.options.max_first_frame_bytes ||

@@ -27,7 +27,7 @@ constexpr size_t kMostNewcomers = 8;
 // Each end of a link-local connection names its own interface after the address.
 std::string WithoutInterface(const std::string& host) { return host.substr(0, host.find('%')); }
 
-// A peer of an earlier release tells only the host at which it sees this node.
+// A peer on Redis's bus tells only the host at which it sees this node.
 bool IsProxied(const Link& link, const Hello& hello) {
   if (link.socket != 0 && hello.socket != 0) return link.socket != hello.socket;
   return link.outbound && !link.local_host.empty() && !hello.receiver_host.empty() &&

@@ -41,12 +41,7 @@ Heartbeat Heartbeats::Make(const NodeId& peer, Heartbeat::Kind kind, uint64_t st
     heartbeat.known_details_digest = node->details_digest;
   }
   decider_->Complete(heartbeat, peer, asked, news);
-  if (asked != nullptr && asked->asks_voters) {
-    // In-sync sets make the heartbeat wait for the save.
-    if (!heartbeat.copies.empty()) outbox_.Refresh();
-    heartbeat.voters =
-        (heartbeat.copies.empty() ? outbox_.durable_facts() : outbox_.facts()).voters;
-  }
+  if (asked != nullptr && asked->asks_voters) heartbeat.voters = outbox_.durable_facts().voters;
   if (!sparse_) heartbeat.gossip = gossip_.BuildGossip(View(), peer, now_, process_.rng);
   return heartbeat;
 }

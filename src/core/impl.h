@@ -16,7 +16,6 @@
 #include "absl/status/status.h"
 #include "clusterkit/failure_detector.h"
 #include "clusterkit/gossip_engine.h"
-#include "clusterkit/node_core.h"
 #include "core/addresses.h"
 #include "core/connections.h"
 #include "core/decider.h"
@@ -25,6 +24,7 @@
 #include "core/health_monitor.h"
 #include "core/heartbeats.h"
 #include "core/inbox.h"
+#include "core/node_core.h"
 #include "core/outbox.h"
 #include "core/own_role.h"
 #include "core/peers.h"
@@ -38,6 +38,7 @@ namespace clusterkit {
 
 class NodeCore::Impl final : public NodeCore, private record::SeedPort {
  public:
+  static absl::Status CheckCarried(const Options& options, std::optional<uint64_t> store);
   // `store`: see Process.
   static absl::StatusOr<std::unique_ptr<NodeCore>> Make(const Options& options,
                                                         std::optional<PersistentState> state,

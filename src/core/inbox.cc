@@ -22,14 +22,6 @@
 namespace clusterkit {
 namespace {
 
-Epoch GreatestEpochOf(const std::vector<VoteRecord>& records) {
-  Epoch greatest;
-  for (const VoteRecord& record : records) {
-    greatest = std::max({greatest, record.epoch, record.copies.term});
-  }
-  return greatest;
-}
-
 // The greatest epoch that a message shows.
 Epoch GreatestEpochIn(const Message& message) {
   const Header& header = message.header;
@@ -39,12 +31,6 @@ Epoch GreatestEpochIn(const Message& message) {
   }
   if (const auto* update = std::get_if<SlotUpdate>(&message.body)) {
     return std::max(shown, update->config_epoch);
-  }
-  if (const auto* proposal = std::get_if<CopiesProposal>(&message.body)) {
-    return std::max(shown, proposal->set.term);
-  }
-  if (const auto* heartbeat = std::get_if<Heartbeat>(&message.body)) {
-    return std::max(shown, GreatestEpochOf(heartbeat->copies));
   }
   return shown;
 }
@@ -245,7 +231,6 @@ void Inbox::OnPong(Link& link, const Header& header, const Heartbeat& heartbeat)
   if (!link.outbound || heartbeat.stamp == 0) return;
   const Instant sent = InstantOf(heartbeat.stamp);
   if (sent > now_ || sent < link.since) return;  // This node sent no such stamp on this link.
-  if (IsAhead(link, GreatestEpochOf(heartbeat.copies))) return;
   detector_.OnPong(*link.peer, now_);
   table_.facts(*link.peer).answered_ping_of = sent;
   gossip_.OnPong(*link.peer, now_);

@@ -1,6 +1,6 @@
 // These functions take NodeCore's inputs, draw their consequences, and hand out the batch.
 
-#include "clusterkit/node_core.h"
+#include "core/node_core.h"
 
 #include <algorithm>
 #include <cstdint>

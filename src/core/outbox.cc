@@ -70,8 +70,7 @@ void Outbox::Refresh() {
 
 bool Outbox::WaitsForSave(const MessageBody& body) const {
   const Overloaded waits{
-      [](const Heartbeat& heartbeat) { return !heartbeat.copies.empty(); },
-      [](const CopiesAnswer& answer) { return answer.refusal == CopiesRefusal::kNone; },
+      [](const Heartbeat&) { return false; },
       // News of other owners goes ahead of any pong, so that a stale primary knows better before
       // it can count the pong towards its lease.
       [this](const SlotUpdate& update) { return update.owner == table_.self_id(); },

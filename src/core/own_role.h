@@ -9,7 +9,7 @@
 
 #include "absl/functional/function_ref.h"
 #include "absl/status/status.h"
-#include "clusterkit/node_core.h"
+#include "core/node_core.h"
 #include "core/part.h"
 #include "engine/shard/handover.h"
 

@@ -114,8 +114,6 @@ void SlotTransfers::Advance(bool confirmed) {
   const std::optional<SlotMovePlan>& plan = shard_.slot_marks.open()->plan();
   if (!plan || now_ < shard_.slot_mover.next_request() || !confirmed) return;
   for (SlotMoveStep& request : shard_.slot_mover.TakeRequests(now_)) {
-    request.tainted =
-        shard_.copy_sets.copies()->agreed.tainted || shard_.data_guard.waives_safe_writes();
     outbox_.SendTo(plan->target, std::move(request));
   }
 }

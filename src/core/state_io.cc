@@ -144,10 +144,16 @@ absl::StatusOr<std::unique_ptr<NodeCore>> NodeCore::Create(const Options& option
 absl::StatusOr<std::unique_ptr<NodeCore>> NodeCore::CreateWithRecord(
     const Options& options, std::optional<PersistentState> state, uint64_t store, uint64_t seed,
     Instant now) {
-  const bool keeps =
-      (options.allow_record && !options.redis_peers) || (state && !state->record.empty());
+  const bool keeps = !options.redis_peers || (state && !state->record.empty());
   return Impl::Make(options, std::move(state), keeps ? std::optional(store) : std::nullopt, seed,
                     now);
+}
+
+absl::Status NodeCore::Impl::CheckCarried(const Options& options, std::optional<uint64_t> store) {
+  if (store || !(options.safe_writes || options.use_record)) return absl::OkStatus();
+  return absl::InvalidArgumentError(
+      "safe_writes and use_record need a Dialect and a StateStore that carry the cluster's "
+      "metadata: see CarriesRecord() of both");
 }
 
 absl::StatusOr<std::unique_ptr<NodeCore>> NodeCore::Impl::Make(const Options& options,
@@ -155,6 +161,7 @@ absl::StatusOr<std::unique_ptr<NodeCore>> NodeCore::Impl::Make(const Options& op
                                                                std::optional<uint64_t> store,
                                                                uint64_t seed, Instant now) {
   if (absl::Status status = options.Validate(); !status.ok()) return status;
+  if (absl::Status status = CheckCarried(options, store); !status.ok()) return status;
   if (!state) {
     Rng identity(seed);
     KnownNode self;

@@ -1,12 +1,13 @@
 # clusterkit-ctl, the operator's tool.
-if(NOT nlohmann_json_FOUND)
-  message(STATUS "clusterkit-ctl is not built: missing nlohmann-json3-dev")
+find_package(CLI11 QUIET)
+if(NOT nlohmann_json_FOUND OR NOT CLI11_FOUND)
+  message(STATUS "clusterkit-ctl is not built: it needs nlohmann-json3-dev and libcli11-dev")
   return()
 endif()
 
-add_executable(clusterkit-ctl config.cc input.cc main.cc owner.cc status.cc terminal.cc)
+add_executable(clusterkit-ctl config.cc input.cc main.cc merge.cc owner.cc status.cc terminal.cc)
 target_link_libraries(clusterkit-ctl PRIVATE
-  clusterkit_client clusterkit_commands clusterkit_file absl::flags absl::flags_reflection
+  clusterkit_client clusterkit_commands clusterkit_file clusterkit_service CLI11::CLI11
   absl::str_format Threads::Threads)
 target_compile_definitions(clusterkit-ctl PRIVATE CLUSTERKIT_CTL_VERSION="${PROJECT_VERSION}")
 clusterkit_use_ops(clusterkit-ctl)

@@ -8,20 +8,17 @@
 #include <string>
 #include <utility>
 
-#include "absl/flags/flag.h"
 #include "absl/strings/numbers.h"
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_split.h"
 #include "absl/strings/strip.h"
 #include "base/status_macros.h"
 #include "commands/commands.h"
+#include "ctl/flags.h"
 #include "ctl/input.h"
 #include "ctl/terminal.h"
 #include "model/group.h"
 #include "ops/overview_json.h"
-
-ABSL_FLAG(std::string, if_version, "",
-          "only if the configuration has this version; 0: none is set");
 
 namespace clusterkit::ctl {
 namespace {
@@ -67,7 +64,7 @@ Exit ShowConfig(Session& session, const Arguments& /*arguments*/) {
 
 Exit ChangeConfig(Session& session, const Arguments& arguments) {
   std::optional<uint64_t> if_version;
-  if (const std::string text = absl::GetFlag(FLAGS_if_version);
+  if (const std::string text = flags().if_version;
       !text.empty() && !absl::SimpleAtoi(text, &if_version.emplace())) {
     Fail(absl::InvalidArgumentError(absl::StrCat(
         "bad value '", text, "' of --if-version: give the number that the command config prints")));

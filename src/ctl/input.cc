@@ -6,15 +6,13 @@
 #include <cstdio>
 #include <system_error>
 
-#include "absl/flags/flag.h"
 #include "absl/strings/str_cat.h"
-
-ABSL_FLAG(std::string, file, "", "read the argument from this file");
+#include "ctl/flags.h"
 
 namespace clusterkit::ctl {
 
 absl::StatusOr<std::string> ReadInput(size_t most) {
-  const std::string path = absl::GetFlag(FLAGS_file);
+  const std::string path = flags().file;
   const auto failure = [&](int error) {
     return absl::FailedPreconditionError(absl::StrCat("cannot read ",
                                                       path == "-" ? "standard input" : path, ": ",

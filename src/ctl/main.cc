@@ -1,6 +1,7 @@
 // clusterkit-ctl: the operator's tool for every Server. Its manual is
 // docs/operating_a_group.md and docs/operating_a_service.md.
 
+#include <CLI/CLI.hpp>
 #include <algorithm>
 #include <cstdlib>
 #include <iostream>
@@ -10,31 +11,16 @@
 #include <utility>
 #include <vector>
 
-#include "absl/flags/commandlineflag.h"
-#include "absl/flags/flag.h"
-#include "absl/flags/reflection.h"
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_format.h"
-#include "absl/strings/str_replace.h"
 #include "absl/strings/str_split.h"
 #include "base/status_macros.h"
 #include "commands/commands.h"
+#include "ctl/flags.h"
 #include "ctl/terminal.h"
 #ifdef CLUSTERKIT_CTL_TLS
 #include "clusterkit/tls/tls.h"
 #endif
-
-ABSL_FLAG(int, expect, 0, "so many nodes suffice, whatever their own --expect says");
-ABSL_FLAG(std::string, without, "",
-          "addresses, joined by commas, at which no member will ever run");
-ABSL_FLAG(bool, dry_run, false, "print the steps and their bytes, and change nothing");
-ABSL_FLAG(absl::Duration, timeout, absl::ZeroDuration(),
-          "how long to wait for the end: above zero, as 90s, 2h or inf");
-ABSL_FLAG(std::string, pem, "", "one PEM file for the next three; the default is $CLUSTER_PEM");
-ABSL_FLAG(std::string, ca, "", "the PEM file of the cluster's CA");
-ABSL_FLAG(std::string, certificate, "", "the PEM file of a node's certificate");
-ABSL_FLAG(std::string, key, "", "the PEM file of its key");
-ABSL_FLAG(std::string, peer_name, "", "a DNS name that the certificate of each node must bear");
 
 namespace clusterkit::ctl {
 namespace {
@@ -57,9 +43,9 @@ Exit Misused(const absl::Status& why, const char* hint) {
 }
 
 Exit RunBootstrap(Session& session, const Arguments& /*arguments*/) {
-  BootstrapOrder order{.expect = absl::GetFlag(FLAGS_expect)};
+  BootstrapOrder order{.expect = flags().expect};
   const std::vector<std::string> without =
-      absl::StrSplit(absl::GetFlag(FLAGS_without), absl::ByAnyChar(", "), absl::SkipEmpty());
+      absl::StrSplit(flags().without, absl::ByAnyChar(", "), absl::SkipEmpty());
   for (const std::string& text : without) {
     const absl::StatusOr<Endpoint> address = ParseAddress(text);
     if (!address.ok()) return Misused(address.status(), "; see --without");
@@ -71,7 +57,7 @@ Exit RunRemove(Session& session, const Arguments& arguments) {
   return ExitOf(Remove(session, arguments[0]));
 }
 Exit RunRebalance(Session& session, const Arguments& /*arguments*/) {
-  return ExitOf(Rebalance(session, absl::GetFlag(FLAGS_dry_run)));
+  return ExitOf(Rebalance(session, flags().dry_run));
 }
 template <bool Paused>
 Exit RunPause(Session& session, const Arguments& /*arguments*/) {
@@ -177,25 +163,58 @@ std::vector<std::string> CommonFlags() {
   return {"yes", "timeout", "pem", "ca", "certificate", "key", "peer-name"};
 }
 
-// Abseil's flags have underscores in their names.
-absl::CommandLineFlag* FindFlag(const std::string& name) {
-  return absl::FindCommandLineFlag(absl::StrReplaceAll(name, {{"-", "_"}}));
+// The words are single strings, because CLI11 would split a list's item that looks like [1,2].
+void Declare(CLI::App& app) {
+  Flags& to = flags();
+  const auto not_empty = [](const std::string& value) {
+    return value.empty() ? std::string("the value is empty") : "";
+  };
+  const auto text = [&](const char* name, std::string& value, const char* help) {
+    return app.add_option(name, value, help)->check(not_empty);
+  };
+  app.set_help_flag();
+  for (const char* word : {"first", "second", "third"}) app.add_option(word);
+  app.add_flag("--yes", to.yes, "do not ask before a step that does harm");
+  app.add_flag("--json", to.json, "print JSON, whatever the exit status");
+  app.add_flag("--dry-run", to.dry_run, "print the steps and their bytes, and change nothing");
+  app.add_option("--expect", to.expect, "so many nodes suffice, whatever their own --expect says")
+      ->check(not_empty);
+  // A time of zero would pass for the default.
+  app.add_option_function<std::string>(
+      "--timeout",
+      [&to](const std::string& value) {
+        if (!absl::ParseDuration(value, &to.timeout) || to.timeout <= absl::ZeroDuration())
+          throw CLI::ValidationError("bad value '" + value +
+                                     "' of --timeout: say a time above zero");
+      },
+      "how long to wait for the end: above zero, as 90s, 2h or inf");
+  text("--without", to.without, "addresses, joined by commas, at which no member will ever run");
+  text("--file", to.file, "read the argument from this file");
+  text("--if-version", to.if_version, "only if the configuration has this version; 0: none is set");
+  text("--pem", to.pem, "one PEM file for the next three; the default is $CLUSTER_PEM");
+  text("--ca", to.ca, "the PEM file of the cluster's CA");
+  text("--certificate", to.certificate, "the PEM file of a node's certificate");
+  text("--key", to.key, "the PEM file of its key");
+  text("--peer-name", to.peer_name, "a DNS name that the certificate of each node must bear");
 }
 
-std::string Usage() {
+std::string Usage(const CLI::App& app) {
   std::string text =
       "usage: clusterkit-ctl ADDRESS COMMAND [OPTION]...\n"
+      "       clusterkit-ctl merge EXPORT... BACKUP\n"
       "       clusterkit-ctl --version\n"
       "  ADDRESS is the one that a node was started with: HOST:PORT, or a PORT of 127.0.0.1\n"
       "  NODE is an address, or at least four digits of an id\n"
+      "  EXPORT is a folder that --export has filled at a stopped node with one shard\n"
       "  - reads a KEY or a VALUE from standard input; put -- before one that begins with a dash\n";
   const auto line = [&](const std::string& what, const std::string& help) {
     absl::StrAppendFormat(&text, "  %-22s%s\n", what, help);
   };
   const auto flag_line = [&](const char* indent, const std::string& name) {
-    const absl::CommandLineFlag& flag = *FindFlag(name);
+    const CLI::Option& flag = *app.get_option("--" + name);
     const char* const value = name == "file" ? "=PATH" : name == "if-version" ? "=N" : "=VALUE";
-    line(absl::StrCat(indent, "--", name, flag.IsOfType<bool>() ? "" : value), flag.Help());
+    line(absl::StrCat(indent, "--", name, flag.get_expected() == 0 ? "" : value),
+         flag.get_description());
   };
   const char* section = nullptr;
   for (const Command& command : Commands()) {
@@ -215,46 +234,25 @@ std::string Usage() {
 struct CommandLine {
   Arguments words;
   std::vector<std::string> flags;
-  absl::Status fault;  // The first. The flags after it are set all the same, --json among them.
 };
 
-// absl::ParseCommandLine would end the process with a status of its own, and takes no dashes.
-CommandLine Parse(const Arguments& all) {
+absl::StatusOr<CommandLine> Parse(CLI::App& app, Arguments all) {
+  std::replace(all.begin(), std::ranges::find(all, "--"), std::string("-"),
+               std::string("--file=-"));
+  std::ranges::reverse(all);  // CLI11 takes them from the end.
+  try {
+    app.parse(all);
+  } catch (const CLI::Error& error) {
+    return absl::InvalidArgumentError(error.what());
+  }
   CommandLine parsed;
-  for (size_t i = 0; i < all.size(); ++i) {
-    if (all[i] == "--") {
-      parsed.words.insert(parsed.words.end(), all.begin() + static_cast<ptrdiff_t>(i) + 1,
-                          all.end());
-      break;
+  for (const CLI::Option* option : app.get_options()) {
+    if (option->empty()) continue;
+    if (option->get_positional()) {
+      parsed.words.push_back(option->results().front());
+    } else {
+      parsed.flags.push_back(option->get_lnames().front());
     }
-    if (!all[i].starts_with("-")) {
-      parsed.words.push_back(all[i]);
-      continue;
-    }
-    const std::string word = all[i] == "-" ? "--file=-" : all[i];
-    const size_t equals = word.find('=');
-    const std::string option = word.substr(0, equals);
-    const std::string name = option.starts_with("--") ? option.substr(2) : "";
-    absl::CommandLineFlag* flag = FindFlag(name);
-    if (flag == nullptr) {
-      parsed.fault.Update(absl::InvalidArgumentError("there is no option " + option));
-      continue;
-    }
-    std::string value = flag->IsOfType<bool>() ? "true" : "", error;
-    if (equals != std::string::npos) {
-      value = word.substr(equals + 1);
-    } else if (value.empty() && i + 1 < all.size() && !all[i + 1].starts_with("--")) {
-      value = all[++i];
-    }
-    // A time of zero would pass for the default.
-    absl::Duration time;
-    const bool too_short = flag->IsOfType<absl::Duration>() && absl::ParseDuration(value, &time) &&
-                           time <= absl::ZeroDuration();
-    if (value.empty() || too_short || !flag->ParseFrom(value, &error)) {
-      parsed.fault.Update(absl::InvalidArgumentError(
-          absl::StrCat("bad value '", value, "' of ", option, ": ", flag->Help())));
-    }
-    parsed.flags.push_back(name);
   }
   // Most tools take the command first.
   const std::vector<Command> commands = Commands();
@@ -264,7 +262,6 @@ CommandLine Parse(const Arguments& all) {
 }
 
 absl::StatusOr<Command> FindCommand(const CommandLine& line) {
-  CLUSTERKIT_RETURN_IF_ERROR(line.fault);
   if (line.words.size() < 2) return absl::InvalidArgumentError("say an address and a command");
   const std::vector<Command> commands = Commands();
   const auto command = std::ranges::find(commands, line.words[1], &Command::name);
@@ -293,14 +290,12 @@ absl::StatusOr<Command> FindCommand(const CommandLine& line) {
 
 // Null: no file is named, and connections are plain.
 absl::StatusOr<std::unique_ptr<SecureChannels>> LoadSecurity() {
-  std::string pem = absl::GetFlag(FLAGS_pem);
+  std::string pem = flags().pem;
   if (const char* usual = std::getenv("CLUSTER_PEM"); pem.empty() && usual != nullptr) pem = usual;
-  const auto file = [&](const absl::Flag<std::string>& flag) {
-    return absl::GetFlag(flag).empty() ? pem : absl::GetFlag(flag);
-  };
-  const std::string ca = file(FLAGS_ca), certificate = file(FLAGS_certificate),
-                    key = file(FLAGS_key);
-  const std::string peer_name = absl::GetFlag(FLAGS_peer_name);
+  const auto file = [&](const std::string& named) { return named.empty() ? pem : named; };
+  const std::string ca = file(flags().ca), certificate = file(flags().certificate),
+                    key = file(flags().key);
+  const std::string peer_name = flags().peer_name;
   if (ca.empty() && certificate.empty() && key.empty() && peer_name.empty()) return nullptr;
   if (ca.empty() || certificate.empty() || key.empty()) {
     return absl::InvalidArgumentError("TLS needs --pem, or all of --ca, --certificate and --key");
@@ -317,8 +312,10 @@ Exit Run(const Arguments& all) {
   const auto has_option = [&](const char* option) {
     return std::ranges::find(all, option) < std::ranges::find(all, "--");
   };
+  CLI::App app;
+  Declare(app);
   if (has_option("--help") || has_option("-h")) {
-    std::cout << Usage();
+    std::cout << Usage(app);
     return Exit::kDone;
   }
   // Beside a command it may be a slip for --if-version, and must not pass for success.
@@ -326,15 +323,23 @@ Exit Run(const Arguments& all) {
     Say("clusterkit-ctl " CLUSTERKIT_CTL_VERSION);
     return Exit::kDone;
   }
-  const CommandLine line = Parse(all);
-  const absl::StatusOr<Command> command = FindCommand(line);
+  if (!all.empty() && all[0] == "merge") {
+    const auto is_option = [](const std::string& word) { return word.starts_with("-"); };
+    if (all.size() >= 3 && std::ranges::none_of(all, is_option))
+      return Merge({all.begin() + 1, all.end()});
+    return Misused(absl::InvalidArgumentError("merge takes EXPORT... BACKUP, and no option"), "");
+  }
+  const absl::StatusOr<CommandLine> parsed = Parse(app, all);
+  if (!parsed.ok()) flags().json = has_option("--json");
+  const absl::StatusOr<Command> command = parsed.ok() ? FindCommand(*parsed) : parsed.status();
   if (!command.ok()) return Misused(command.status(), "; see clusterkit-ctl --help for the usage");
+  const CommandLine& line = *parsed;
   const absl::StatusOr<Endpoint> address = ParseAddress(line.words[0]);
   if (!address.ok()) return Misused(address.status(), "");
   const absl::StatusOr<std::unique_ptr<SecureChannels>> security = LoadSecurity();
   if (!security.ok()) return Misused(security.status(), "");
   const std::unique_ptr<Console> terminal = OpenTerminal(security->get());
-  Session session(*terminal, *address, absl::GetFlag(FLAGS_timeout));
+  Session session(*terminal, *address, flags().timeout);
   return command->run(session, {line.words.begin() + 2, line.words.end()});
 }
 

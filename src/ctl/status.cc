@@ -5,16 +5,14 @@
 #include <string>
 #include <vector>
 
-#include "absl/flags/flag.h"
 #include "absl/strings/ascii.h"
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_join.h"
 #include "commands/commands.h"
+#include "ctl/flags.h"
 #include "ctl/terminal.h"
 #include "ops/group_summary.h"
 #include "ops/overview_json.h"
-
-ABSL_FLAG(bool, json, false, "print JSON, whatever the exit status");
 
 namespace clusterkit::ctl {
 namespace {
@@ -99,7 +97,7 @@ std::string TokenText(const ops::GroupSummary::Member& member) {
   return bound == 0 ? "?" : absl::StrCat("<=", bound);
 }
 
-// Scripts read this table by its columns, which therefore stay those of release 0.3.
+// Scripts read this table by its columns, which therefore stay as they are.
 void SayMembers(const Overview& overview, const ops::Roster& roster,
                 const ops::GroupSummary& group) {
   Table rows = {{"MEMBER", "ID", "ZONE", "HEALTH", "SLOTS", "VOTE"}};
@@ -144,7 +142,6 @@ void SayShards(const Overview& overview, const ops::Roster& roster) {
       lag = std::max(lag, copy.lag());
       std::string& name = copy.node() == shard.primary() ? primary : replicas.emplace_back();
       name = roster.NameOf(copy.node());
-      if (copy.guest()) name += "(guest)";
       if (roster.Lives(copy)) continue;
       const std::string state = roster.IsUsable(copy) ? "far" : ops::Word(copy.state());
       absl::StrAppend(&name, "(", roster.IsOnline(copy.node()) ? state : "away", ")");
@@ -166,7 +163,7 @@ void SayShards(const Overview& overview, const ops::Roster& roster) {
 
 }  // namespace
 
-bool WantsJson() { return absl::GetFlag(FLAGS_json); }
+bool WantsJson() { return flags().json; }
 
 void ExplainInJson(const absl::Status& error) {
   if (WantsJson()) std::cout << ops::NoOverviewJson(std::string(error.message())) << "\n";

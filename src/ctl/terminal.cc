@@ -6,7 +6,6 @@
 #include <thread>
 #include <utility>
 
-#include "absl/flags/flag.h"
 #include "absl/strings/ascii.h"
 #include "absl/strings/str_cat.h"
 #include "absl/time/clock.h"
@@ -14,8 +13,7 @@
 #include "client/connection.h"
 #include "clusterkit/file/backup.h"
 #include "commands/commands.h"
-
-ABSL_FLAG(bool, yes, false, "do not ask before a step that does harm");
+#include "ctl/flags.h"
 
 namespace clusterkit::ctl {
 namespace {
@@ -53,7 +51,7 @@ class Terminal final : public Console {
   void Print(const std::string& line) override { std::cout << line << std::endl; }
 
   absl::Status Confirm(const std::string& question) override {
-    if (absl::GetFlag(FLAGS_yes)) return absl::OkStatus();
+    if (flags().yes) return absl::OkStatus();
     if (isatty(STDIN_FILENO) == 0) {
       return absl::CancelledError(
           "nothing was changed: there is no terminal to ask on, so say --yes");
@@ -97,13 +95,16 @@ std::unique_ptr<Console> OpenTerminal(SecureChannels* security) {
   return std::make_unique<Terminal>(security);
 }
 
+uint64_t NewBackupId() {
+  std::random_device device;
+  return uint64_t{device()} << 32 | device() | 1;
+}
+
 absl::Status BackUp(const Session& session, const std::string& folder) {
   CLUSTERKIT_ASSIGN_OR_RETURN(const Overview overview, session.Look());
   if (overview.group()) return ops::NotForGroups();
-  std::random_device device;
-  const uint64_t id = uint64_t{device()} << 32 | device() | 1;
   const absl::StatusOr<std::unique_ptr<BackupWriter>> writer =
-      BackupWriter::Create(folder, id, session.console().Now());
+      BackupWriter::Create(folder, NewBackupId(), session.console().Now());
   // The codes of the disk's errors would say that no node answers.
   const auto of_disk = [](const absl::Status& why) { return absl::AbortedError(why.message()); };
   if (!writer.ok()) return of_disk(writer.status());

@@ -44,6 +44,9 @@ Exit ShowOwner(Session& session, const Arguments& arguments);
 Exit ShowConfig(Session& session, const Arguments& arguments);
 Exit ChangeConfig(Session& session, const Arguments& arguments);
 absl::Status BackUp(const Session& session, const std::string& folder);
+uint64_t NewBackupId();
+// The last folder is for the backup. REQUIRES: there are two or more.
+Exit Merge(const Arguments& folders);
 
 }  // namespace clusterkit::ctl
 

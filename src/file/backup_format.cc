@@ -8,6 +8,7 @@
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_join.h"
 #include "absl/strings/str_split.h"
+#include "base/byte_order.h"
 #include "file/checksum.h"
 
 namespace clusterkit::file {
@@ -21,11 +22,6 @@ constexpr uint64_t kMostBackupBytes = uint64_t{1} << 62;
 std::vector<std::string> WordsOf(std::string_view text) {
   return absl::StrSplit(absl::string_view(text.data(), text.size()), absl::ByAnyChar(" \t\r\n"),
                         absl::SkipEmpty());
-}
-
-void AppendLowFirst(uint64_t number, size_t bytes, std::string& out) {
-  for (size_t byte = 0; byte < bytes; ++byte)
-    out.push_back(static_cast<char>(number >> (8 * byte)));
 }
 
 }  // namespace
@@ -75,16 +71,13 @@ absl::StatusOr<BackupIndex> ParseBackupIndex(std::string_view text) {
 
 std::string PieceHead(uint64_t backup, uint64_t offset, std::string_view piece) {
   std::string head;
-  AppendLowFirst(piece.size(), 4, head);
-  AppendLowFirst(Checksum(piece) ^ backup ^ offset, 8, head);
+  AppendNumber<std::endian::little>(head, piece.size(), 4);
+  AppendNumber<std::endian::little>(head, Checksum(piece) ^ backup ^ offset, 8);
   return head;
 }
 
 size_t PieceLength(std::string_view head) {
-  size_t length = 0;
-  for (size_t byte = 4; byte > 0; --byte)
-    length = length << 8 | static_cast<uint8_t>(head[byte - 1]);
-  return length;
+  return NumberOf<std::endian::little>(head.substr(0, 4));
 }
 
 }  // namespace clusterkit::file

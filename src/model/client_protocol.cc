@@ -7,6 +7,7 @@
 #include "absl/strings/numbers.h"
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_split.h"
+#include "base/byte_order.h"
 #include "base/strings.h"
 #include "clusterkit/node_details.h"
 
@@ -15,14 +16,9 @@ namespace {
 
 constexpr size_t kPageSlotBytes = 2, kPageLengthBytes = 4;
 
-void AppendBigEndian(std::string& text, size_t value, size_t bytes) {
-  while (bytes > 0) text.push_back(static_cast<char>(value >> (8 * --bytes)));
-}
-
 // REQUIRES: `text` has so many bytes.
 uint32_t TakeBigEndian(std::string_view& text, size_t bytes) {
-  uint32_t value = 0;
-  for (const char byte : text.substr(0, bytes)) value = value << 8 | static_cast<uint8_t>(byte);
+  const auto value = static_cast<uint32_t>(NumberOf<std::endian::big>(text.substr(0, bytes)));
   text.remove_prefix(bytes);
   return value;
 }
@@ -57,10 +53,10 @@ absl::StatusOr<Owner> ParseOwner(std::string_view text) {
 
 std::string FormatPage(const Page& page) {
   std::string text;
-  AppendBigEndian(text, page.next, kPageSlotBytes);
+  AppendNumber<std::endian::big>(text, page.next, kPageSlotBytes);
   for (const auto& [slot, answer] : page.answers) {
-    AppendBigEndian(text, slot.value, kPageSlotBytes);
-    AppendBigEndian(text, answer.size(), kPageLengthBytes);
+    AppendNumber<std::endian::big>(text, slot.value, kPageSlotBytes);
+    AppendNumber<std::endian::big>(text, answer.size(), kPageLengthBytes);
     text += answer;
   }
   return text;

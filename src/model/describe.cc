@@ -162,38 +162,6 @@ std::string BodyText(const Header&, const SlotMoveAnswer& body, NameOf) {
   return text;
 }
 
-std::string SetText(const Epoch& term, uint64_t version) {
-  return absl::StrCat(" set=", term.value, ".", version);
-}
-
-std::string BodyText(const Header&, const CopiesProposal& body, NameOf name) {
-  std::string text = SetText(body.set.term, body.set.version);
-  for (const CopyId& copy : body.set.members) absl::StrAppend(&text, " ", name(copy.node));
-  return text;
-}
-
-std::string_view RefusalText(CopiesRefusal refusal) {
-  switch (refusal) {
-    case CopiesRefusal::kNone:
-      return "accepted";
-    case CopiesRefusal::kNotVoter:
-      return "not a voter";
-    case CopiesRefusal::kAbstaining:
-      return "abstaining";
-    case CopiesRefusal::kVotedLater:
-      return "voted in a later election";
-    case CopiesRefusal::kHoldsLater:
-      return "holds a later set";
-    case CopiesRefusal::kNoRoom:
-      return "no room";
-  }
-  return "unknown";
-}
-
-std::string BodyText(const Header&, const CopiesAnswer& body, NameOf) {
-  return absl::StrCat(SetText(body.term, body.version), " (", Av(RefusalText(body.refusal)), ")");
-}
-
 std::string FrameText(const Hello& hello, NameOf name) {
   return absl::StrCat("HELLO from ", name(hello.sender), " cluster=\"", OneLine(hello.cluster_name),
                       "\" version=", hello.min_version, "-", hello.max_version,
@@ -328,8 +296,6 @@ std::string_view Describe(VoteRefusal refusal) {
       return "fresher sibling";
     case VoteRefusal::kRoundTooLong:
       return "round too long";
-    case VoteRefusal::kNotConfirmed:
-      return "not confirmed";
   }
   return "unknown";
 }

@@ -195,10 +195,6 @@ void ListGauges(const Metrics::Gauges& now, Lister& list) {
   list.Gauge("primary", "1 for a primary.", now.primary);
   list.Gauge("voter", "1 for a node with a vote.", now.voter);
   list.Gauge("abstaining", "1 while the vote may not be used yet.", now.abstaining);
-  list.Gauge("lost_voters",
-             "1 while this voter waits to learn what lost voters knew of safe writes. If a "
-             "majority is lost for good, overrule the data guard.",
-             now.lost_voters);
   list.Gauge("state_ok", "1 while the cluster is in state ok.", now.state_ok);
   list.Gauge("campaigning", "1 while votes are asked for.", now.campaigning);
   list.Gauge("host_stalled", "1 while the host does not report that it is alive.",

@@ -17,7 +17,7 @@ inline bool Yields(const NodeDetails& details) { return details.metadata.contain
 
 // Whether the library has set this key, which neither the program nor an operator should see.
 inline bool IsInternalTag(std::string_view key) {
-  return key.starts_with("clusterkit:") || key == "seeking";
+  return key.starts_with("clusterkit:") || key == "seeking";  // Nodes of 0.4.0 set the latter.
 }
 
 }  // namespace clusterkit

@@ -38,10 +38,6 @@ std::string_view MessageKindName(MessageKind kind) {
       return "slot-move";
     case MessageKind::kSlotMoveAnswer:
       return "slot-move-answer";
-    case MessageKind::kCopies:
-      return "copies";
-    case MessageKind::kCopiesAnswer:
-      return "copies-answer";
   }
   return "unknown";
 }

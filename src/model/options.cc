@@ -146,7 +146,6 @@ absl::Status Options::Validate() const {
   if (max_voters < 1 || max_voters > 15) {
     return Bad("max_voters", absl::StrCat(max_voters), "1 to 15");
   }
-  if (use_record && !allow_record) return Bad("use_record", "true", "false without allow_record");
   if (group && (!use_record || safe_writes || require_full_coverage || voting != Voting::kAlways))
     return Bad("group", "true", "set by ForGroup(), whose use_record, safe_writes, voting and "
                                 "require_full_coverage a group needs");

@@ -44,8 +44,7 @@ struct Member {
   // Of a hosted replica: it is to go, and no in-sync set has named it yet.
   bool leaving = false, filling = false;
   std::optional<ConfigAnswer> config_answer = {};  // In a group.
-  // The primary that a founder is to replicate, if each process has one shard.
-  std::optional<NodeId> follows = {};
+  std::optional<NodeId> unused = {};               // Keeps a place in the stored format.
   friend bool operator==(const Member&, const Member&) = default;
 };
 inline const NodeId& ListKey(const Member& member) { return member.seat.node; }
@@ -86,7 +85,7 @@ struct Row {
   uint64_t unvouched_at = 0;
   std::optional<Revocation> revocation = {};  // In a group.
   // The InitialData::id with which the shard was founded, whatever its nodes are started with
-  // later. Zero: with none. Empty: it is not known, as under a controller of release 0.3.
+  // later. Zero: with none. Empty: a release before 0.4 has founded the shard.
   std::optional<uint64_t> backup = {};
 
   // What an empty log of this shard has to load. Data that a recovery has given up does not return
@@ -127,8 +126,8 @@ struct Generation {
 
 struct Content {
   enum class Phase : uint8_t {
-    kSealing,      // The nodes are leaving the rules of release 0.1.
-    kAbandoned,    // They return to those rules.
+    kSealing,      // The nodes are agreeing to a bootstrap, or to the switch from gossip.
+    kAbandoned,    // The attempt has failed.
     kProvisional,  // A new generation waits until the leases of its parent are over.
     kInForce,
   } phase = Phase::kInForce;
@@ -159,15 +158,12 @@ struct Content {
   bool group = false;
   std::vector<Fence> fences;                  // Ascending by version.
   std::shared_ptr<const GroupConfig> config;  // Null: none was ever set.
-  // Ascending. A controller of release 0.2 drops the list, and each difference carries all of it,
-  // so all nodes agree even then.
-  std::vector<SlowNode> slow;
-  // All voters know VoterList::swap, and no member was heard that does not. A controller of an
-  // earlier release drops the flag.
-  // The voters then also promise only short exclusive leases: see engine/record/leases.h.
-  bool swaps_voters = false;
-  // The founders' clock for tokens. Zero: the cluster has switched from the rules of release 0.1,
-  // or a controller of an earlier release has dropped the number.
+  std::vector<SlowNode> slow;                 // Ascending.
+  // The voters promise hosted primaries only short exclusive leases: see engine/record/leases.h.
+  // Each controller sets it. Metadata that a release before 0.4 has stored lacks it.
+  bool short_promises = false;
+  // The founders' clock for tokens. Zero: the cluster has switched from gossip, or a release
+  // before 0.4 has founded it.
   uint64_t founded_at = 0;
   uint64_t renewed_above = 0;  // In a group: each grant that still lasts has a greater token.
   Merge merge;

@@ -21,11 +21,8 @@ uint64_t VoterSets::Digest(const std::vector<Voter>& voters) {
   return digest != 0 ? digest : 1;
 }
 
-bool VoterSets::Follow(const ClusterView& view, absl::FunctionRef<bool(const NodeView&)> counts) {
-  const auto voter = [&](const NodeId& id) {
-    const NodeView& node = *view.Find(id);
-    return Voter{id, counts(node) ? node.voter_turn : 0};
-  };
+bool VoterSets::Follow(const ClusterView& view) {
+  const auto voter = [&](const NodeId& id) { return Voter{id, view.Find(id)->voter_turn}; };
   const std::vector<Voter>& own = own_voters();
   const std::vector<NodeId>& ids = view.voters();
   const auto same = [&](const Voter& known, const NodeId& id) { return known == voter(id); };
@@ -65,21 +62,6 @@ const VoterSets::Set* VoterSets::Find(uint64_t digest) const {
 size_t VoterSets::CountOf(uint64_t digest) const {
   const Set* set = Find(digest);
   return set == nullptr ? 0 : set->voters.size();
-}
-
-bool VoterSets::Doubts(uint64_t digest, const NodeId& node) const {
-  const Set* set = Find(digest);
-  return set != nullptr &&
-         std::binary_search(set->voters.begin(), set->voters.end(), Voter{node, 0});
-}
-
-bool VoterSets::NamesVotersOf(uint64_t digest, const ClusterView& view) const {
-  if (digest == 0 || digest == own()) return true;
-  std::vector<Voter> voters;
-  for (const NodeId& id : view.voters()) {
-    voters.push_back({id, Doubts(digest, id) ? 0 : view.Find(id)->voter_turn});
-  }
-  return Digest(voters) == digest;
 }
 
 void VoterSets::FindMajority(const std::vector<Group>& groups, Majority fn) const {
@@ -141,16 +123,6 @@ std::optional<Instant> VoterSets::MajoritySince(const std::vector<Answer>& answe
     latest = std::max(latest, std::optional((*last)->at));  // No majority is less than any.
   });
   return latest;
-}
-
-bool VoterSets::HasMajorityWith(const std::vector<Answer>& answers,
-                                absl::FunctionRef<bool(const Answer&)> wanted) const {
-  bool found = false;
-  ForEachMajority(answers, [&](std::vector<const Answer*>& counted, size_t) {
-    found = found || std::any_of(counted.begin(), counted.end(),
-                                 [wanted](const Answer* answer) { return wanted(*answer); });
-  });
-  return found;
 }
 
 }  // namespace clusterkit

@@ -2,12 +2,12 @@
 clusterkit_library(node
   HEADERS ${node_headers}
   INTERNAL_API node/bootstrap/seed_joining.h node/grants/grants.h node/grants/member_access.h
+    node/internals.h
     # Exported headers name its classes, which makes those classes visible.
     node/grants/member_state.h
   SOURCES
     bootstrap/seed_joining.cc
     bootstrap/seed_resolver.cc
-    bootstrap/seeding.cc
     failover_warning.cc
     grants/arbiter_caller.cc
     grants/balance_drain.cc

@@ -16,10 +16,12 @@
 #include "base/status_macros.h"
 #include "base/wildcard.h"
 #include "clusterkit/group_worker.h"
-#include "clusterkit/placement.h"
+#include "core/node_core.h"
+#include "engine/placement/plan.h"
 #include "node/failover_warning.h"
 #include "node/grants/group_member.h"
 #include "node/grants/member_access.h"
+#include "node/internals.h"
 #include "node/pump.h"
 #include "os/random_seed.h"
 
@@ -32,9 +34,6 @@ constexpr size_t kForgetEvery = 1024;
 constexpr char kClosedBus[] =
     "this bus takes links from its own machine only, and there from loopback addresses: use TLS on "
     "all nodes, or open the bus (Options::open_bus) where no stranger reaches it";
-constexpr char kNotCarried[] =
-    "the Dialect or the StateStore of this node does not carry a record, so its cluster keeps the "
-    "rules of release 0.1, under which a lost disk needs an operator: see Dialect::CarriesRecord";
 
 absl::Status CheckDeps(const Node::Deps& deps) {
   if (deps.loop == nullptr || deps.transport == nullptr || deps.dialect == nullptr ||
@@ -199,11 +198,11 @@ class Node::Impl final : public Transport::Handler, public Pump::Source {
     return fn(*member_);
   }
   const GroupHandle& group() const { return group_; }
+
+  const ViewPublisher& views() const { return views_; }
   std::shared_ptr<TokenTable> tokens() const {
     return state_ != nullptr ? state_->tokens() : nullptr;
   }
-
-  const ViewPublisher& views() const { return views_; }
   void WatchViews(std::function<void()> watcher) { pump_->WatchViews(std::move(watcher)); }
   void AfterEffects(absl::AnyInvocable<void()> then) { pump_->AfterEffects(std::move(then)); }
   void SaveState(absl::AnyInvocable<void(absl::Status)> done) {
@@ -399,15 +398,12 @@ absl::StatusOr<std::unique_ptr<Node>> Node::Start(const Options& options, const 
           : NodeCore::Create(own, std::move(state), seed, now));
   core->SetTracing(deps.trace != nullptr);
   core->SetThorough(deps.thorough);
-  // The bus of the first release was open. Its operators hear of the change before any peer dials.
+  // An operator who has forgotten --open-bus or TLS hears of it before any peer dials.
   if (!shut_out.empty()) {
     core->OnStranger(shut_out, absl::PermissionDeniedError(kClosedBus), deps.loop->Now());
   }
   Ready first = core->TakeReady();
   CLUSTERKIT_CHECK(first.view != nullptr);
-  if (!carried && (options.safe_writes || options.use_record) && options.allow_record) {
-    first.record_events.push_back({RecordEvent::Kind::kNotCarried, kNotCarried});
-  }
   auto impl = std::make_unique<Impl>(deps, std::move(core), first.view);
   CLUSTERKIT_RETURN_IF_ERROR(impl->Start(std::move(first)));
   return std::unique_ptr<Node>(new Node(std::move(impl)));
@@ -427,7 +423,6 @@ std::optional<uint64_t> Node::TokenFor(SlotId slot) const {
   return impl_->group().TokenFor(slot);
 }
 GroupHandle Node::group() const { return impl_->group(); }
-std::shared_ptr<const TokenTable> Node::tokens() const { return impl_->tokens(); }
 absl::Status Node::JoinGroup(Ownership ownership) {
   return impl_->JoinGroup(*this, std::move(ownership));
 }
@@ -463,13 +458,20 @@ void Node::ReportSlotsTransferred(uint64_t number, const SlotSet& slots) {
       [&](NodeCore& core, Instant now) { core.ReportSlotsTransferred(number, slots, now); });
 }
 
-void Node::ReportHosting(std::shared_ptr<const record::HostReport> report) {
-  impl_->Report([&](NodeCore& core, Instant now) { core.ReportHosting(std::move(report), now); });
+std::shared_ptr<const TokenTable> NodeInternals::Tokens(const Node& node) {
+  return node.impl_->tokens();
 }
-void Node::UseSeedPort(absl::FunctionRef<void(record::SeedPort&, Instant now)> use) {
-  impl_->Report([&](NodeCore& core, Instant now) { use(core.seed_port(), now); });
+void NodeInternals::ReportHosting(Node& node, std::shared_ptr<const record::HostReport> report) {
+  node.impl_->Report(
+      [&](NodeCore& core, Instant now) { core.ReportHosting(std::move(report), now); });
 }
-void Node::WatchViews(std::function<void()> watcher) { impl_->WatchViews(std::move(watcher)); }
+void NodeInternals::UseSeedPort(Node& node,
+                                absl::FunctionRef<void(record::SeedPort&, Instant now)> use) {
+  node.impl_->Report([&](NodeCore& core, Instant now) { use(core.seed_port(), now); });
+}
+void NodeInternals::WatchViews(Node& node, std::function<void()> watcher) {
+  node.impl_->WatchViews(std::move(watcher));
+}
 
 absl::Status Node::Bootstrap(const BootstrapOrder& order) {
   CLUSTERKIT_RETURN_IF_ERROR(CheckOrder(order));

@@ -27,6 +27,7 @@
 #include "clusterkit/trace.h"
 #include "clusterkit/transport.h"
 #include "clusterkit/view_publisher.h"
+#include "core/node_core.h"
 
 namespace clusterkit {
 

@@ -27,7 +27,7 @@ absl::Status CheckRemoval(const Overview& overview, const std::string& node) {
     return other.id() != node && IsOnline(other) && !other.witness() && !other.own().leaving();
   };
   const int64_t others = std::ranges::count_if(overview.nodes(), stays);
-  const bool empties = overview.has_placement() && roster.IsOnline(node);
+  const bool empties = roster.IsOnline(node);
   for (const Overview::Shard& shard : overview.shards()) {
     if (overview.group() || !std::ranges::contains(shard.copies(), node, &Overview::Copy::node))
       continue;
@@ -115,11 +115,6 @@ absl::Status CheckHandOver(const Overview& overview, const std::string& node) {
   };
   for (const Overview::Shard& shard : overview.shards()) {
     if (shard.primary() != node) continue;
-    const auto own = std::ranges::find(shard.copies(), node, &Overview::Copy::node);
-    if (own != shard.copies().end() && own->guest()) {
-      return Refusal("a guest of the node leads shard ", ShortId(shard.id()),
-                     ", and hands over only when the node is stopped or removed");
-    }
     if (std::ranges::any_of(shard.copies(), may_succeed)) continue;
     return Refusal("shard ", ShortId(shard.id()),
                    " has no other in-sync copy on a node that takes ", "primaries: see ",

@@ -13,7 +13,7 @@
 namespace clusterkit::ops {
 
 struct GroupSummary {
-  // An empty field is not known: the member has not been heard, or is of an older release.
+  // An empty field is not known: the member has not been heard.
   struct Member {
     const Overview::Node* node = nullptr;
     SlotSet slots;      // That the metadata gives it.

@@ -64,13 +64,12 @@ Json NodeJson(const Overview::Node& node, const Roster& roster) {
           {"arbiter_trouble", TextOrNull(own.arbiter_trouble())}};
 }
 
-Json ShardJson(const Overview::Shard& shard, const Roster& roster, bool many_shards) {
-  const bool measured = many_shards && shard.led();
+Json ShardJson(const Overview::Shard& shard, const Roster& roster, bool of_group) {
+  const bool measured = !of_group && shard.led();
   Json copies = Json::array();
   for (const Overview::Copy& copy : shard.copies()) {
     copies.push_back({{"node", Printable(copy.node())},
                       {"state", Word(roster.StateOf(copy))},
-                      {"guest", copy.guest()},
                       {"lag", IfKnown(copy.follows() && copy.slots_to_copy() == 0, copy.lag())}});
   }
   return {{"id", Printable(shard.id())},
@@ -150,7 +149,7 @@ std::string OverviewJson(const Overview& overview, const Assessment& assessment)
        findings = Json::array();
   for (const Overview::Node& node : overview.nodes()) nodes.push_back(NodeJson(node, roster));
   for (const Overview::Shard& shard : overview.shards())
-    shards.push_back(ShardJson(shard, roster, overview.has_placement()));
+    shards.push_back(ShardJson(shard, roster, overview.group()));
   for (const Assessment::Move& move : assessment.moves) {
     moves.push_back({{"kind", move.kind},
                      {"shard", move.shard},
@@ -171,7 +170,6 @@ std::string OverviewJson(const Overview& overview, const Assessment& assessment)
                {"survives_zone", IfKnown(zone.has_value(), zone.value_or(false))},
                {"self", Printable(overview.self())},
                {"cluster_name", TextOrNull(overview.cluster_name())},
-               {"many_shards", overview.has_placement()},
                {"copies", overview.copies()},
                {"min_copies", overview.min_copies()},
                {"spare_voters", overview.spare_voters()},

@@ -37,7 +37,7 @@ bool LacksZone(const Overview::Shard& shard, const Roster& roster) {
 
 // A copy that has restarted leads only with a majority of its in-sync set.
 bool AwaitsProof(const Overview& overview, const Overview::Shard& shard, int living) {
-  return overview.has_placement() && overview.spare_voters() >= 0 &&
+  return !overview.group() && overview.spare_voters() >= 0 &&
          ptrdiff_t{2} * living <=
              std::ranges::count(shard.copies(), Overview::Copy::IN_SYNC, &Overview::Copy::state);
 }
@@ -61,7 +61,7 @@ void LookAtShards(const Overview& overview, const Roster& roster, bool paused, F
     const Overview::Node* primary = roster.Find(shard.primary());
     // A copy that is handed over counts as led, since its clients only wait for a moment.
     const bool idle = primary != nullptr && primary->has_own() && !shard.led();
-    const int possible = overview.has_placement() ? holders : shard.copies_size();
+    const int possible = !overview.group() ? holders : shard.copies_size();
     if (living > 0 && LacksZone(shard, roster)) {
       confined.push_back(shard.id());
     } else if (idle && living > 0 && AwaitsProof(overview, shard, living)) {
@@ -108,7 +108,7 @@ void LookAtShards(const Overview& overview, const Roster& roster, bool paused, F
         absl::StrCat("fewer than ", min_copies, " copies of ", ShardsText(weak),
                      " are online and in sync, so safe requests are refused"),
         all_here && holders >= min_copies ? "wait until the copies have caught up"
-        : overview.has_placement() && here >= min_copies && !paused
+        : !overview.group() && here >= min_copies && !paused
             ? "wait: other nodes get copies; or start the nodes that are away"
             : "start the nodes that are away, or a new node; copies then catch up by themselves");
   }

@@ -281,8 +281,6 @@ struct BusDialect::Impl::Speaker {
   void operator()(const StandRequest&) {}
   void operator()(const SlotMoveStep&) {}
   void operator()(const SlotMoveAnswer&) {}
-  void operator()(const CopiesProposal&) {}
-  void operator()(const CopiesAnswer&) {}
 };
 
 void BusDialect::Impl::Say(LinkId id, const Frame& frame, std::vector<std::string>& out) {
@@ -422,7 +420,7 @@ struct BusDialect::Impl::Listener {
   }
   void HearVote() {
     if (dialect.election_ != header.current_epoch) return;  // For an earlier election.
-    Tell(FailoverAuthAck{dialect.view_->self().shard, header.current_epoch, {}});
+    Tell(FailoverAuthAck{dialect.view_->self().shard, header.current_epoch});
   }
   void HearCandidate() {
     FailoverAuthRequest request;

@@ -4,6 +4,7 @@
 #include <utility>
 
 #include "absl/strings/str_cat.h"
+#include "base/byte_order.h"
 #include "base/status_macros.h"
 
 namespace clusterkit::redis {
@@ -33,9 +34,7 @@ class Reader {
   }
   template <typename Number>
   Number Get() {
-    uint64_t value = 0;
-    for (const char byte : Take(sizeof(Number))) value = value << 8 | static_cast<uint8_t>(byte);
-    return static_cast<Number>(value);
+    return static_cast<Number>(NumberOf<std::endian::big>(Take(sizeof(Number))));
   }
   // Text that ends with the field, or with a zero before.
   std::string Text(size_t size) {
@@ -60,9 +59,7 @@ class Writer {
   void Put(std::string_view bytes) { out_.append(bytes); }
   template <typename Number>
   void Put(Number value) {
-    for (int shift = (sizeof(Number) - 1) * 8; shift >= 0; shift -= 8) {
-      out_.push_back(static_cast<char>(static_cast<uint64_t>(value) >> shift));
-    }
+    AppendNumber<std::endian::big>(out_, static_cast<uint64_t>(value), sizeof(Number));
   }
   void Zeros(size_t count) { out_.append(count, '\0'); }
   void Text(std::string_view text, size_t size) {
@@ -94,9 +91,7 @@ SlotSet ReadSlots(std::string_view bytes) {
 }
 
 void WriteSlots(const SlotSet& slots, Writer& out) {
-  for (const uint64_t word : slots.words()) {
-    for (int shift = 0; shift < 64; shift += 8) out.Put(static_cast<uint8_t>(word >> shift));
-  }
+  for (const uint64_t word : slots.words()) out.Put(std::byteswap(word));
 }
 
 absl::StatusOr<GossipItem> ReadGossipItem(Reader& in) {

@@ -9,6 +9,7 @@
 #include "absl/strings/ascii.h"
 #include "absl/strings/numbers.h"
 #include "absl/strings/str_cat.h"
+#include "base/byte_order.h"
 #include "clusterkit/redis/bus_dialect.h"
 
 namespace clusterkit::redis {
@@ -46,9 +47,7 @@ std::string TextOf(const Extension& extension) {
 Extension ForgottenOut(const ForgottenNode& node) {
   Extension extension{Extension::kForgottenNode, node.id.ToHex()};
   const auto seconds = static_cast<uint64_t>(absl::ToInt64Seconds(node.remaining));
-  for (int shift = 56; shift >= 0; shift -= 8) {
-    extension.content.push_back(static_cast<char>(seconds >> shift));
-  }
+  AppendNumber<std::endian::big>(extension.content, seconds, 8);
   return extension;
 }
 
@@ -200,8 +199,8 @@ void ClientEndpointIn(const std::vector<Extension>& extensions, bool ipv6, bool 
   const Extension* port =
       Find(extensions, tls ? Extension::kClientTlsPort : Extension::kClientPort);
   if (port != nullptr && port->content.size() >= 2) {
-    const auto number = static_cast<uint16_t>(static_cast<uint8_t>(port->content[0]) << 8 |
-                                              static_cast<uint8_t>(port->content[1]));
+    const auto number =
+        static_cast<uint16_t>(NumberOf<std::endian::big>(port->content.substr(0, 2)));
     if (number != 0) client.port = number;
   }
   if (client != for_servers) details.metadata[kServerPortKey] = absl::StrCat(for_servers.port);
@@ -220,10 +219,7 @@ std::vector<ForgottenNode> ForgottenIn(const std::vector<Extension>& extensions)
     if (each.type != Extension::kForgottenNode || each.content.size() != kForgottenBytes) continue;
     const absl::StatusOr<NodeId> id = NodeId::FromHex(each.content.substr(0, kHexIdBytes));
     if (!id.ok()) continue;
-    uint64_t seconds = 0;
-    for (const char byte : each.content.substr(kHexIdBytes)) {
-      seconds = seconds << 8 | static_cast<uint8_t>(byte);
-    }
+    const uint64_t seconds = NumberOf<std::endian::big>(each.content.substr(kHexIdBytes));
     const absl::Duration remaining =
         std::min(absl::Seconds(std::min<uint64_t>(seconds, 3600)), kServersBan);
     forgotten.push_back({*id, remaining, kServersBan - remaining});

@@ -6,6 +6,7 @@ clusterkit_library(rocksdb
     database.cc
     disowning.cc
     folder.cc
+    former_stores.cc
     intent_log.cc
     log_scan.cc
     merged_changes.cc

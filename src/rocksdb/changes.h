@@ -8,6 +8,7 @@
 #include <string>
 #include <string_view>
 
+#include "base/byte_order.h"
 #include "rocksdb/texts.h"
 
 namespace clusterkit::rocks {
@@ -56,15 +57,11 @@ struct StoredChange {
 // Numbers in keys have the high byte first, so that they sort.
 inline std::string NumberKey(std::string_view prefix, uint64_t number, size_t bytes = 8) {
   std::string key(prefix);
-  while (bytes-- > 0) key.push_back(static_cast<char>(number >> 8 * bytes));
+  AppendNumber<std::endian::big>(key, number, bytes);
   return key;
 }
 // Of the last eight bytes at most.
-inline uint64_t NumberIn(std::string_view key) {
-  uint64_t number = 0;
-  for (const char byte : key) number = number << 8 | static_cast<uint8_t>(byte);
-  return number;
-}
+inline uint64_t NumberIn(std::string_view key) { return NumberOf<std::endian::big>(key); }
 inline std::string_view LogPrefix(LogKind kind) {
   return kind == kRecordLog ? "\xff\xfe" : "\xff\xfc";
 }

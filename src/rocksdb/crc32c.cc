@@ -5,6 +5,8 @@
 #include <cstring>
 #include <memory>
 
+#include "base/byte_order.h"
+
 namespace clusterkit::rocks {
 
 #ifdef __x86_64__
@@ -34,9 +36,7 @@ uint32_t Crc32c(std::string_view bytes) {
       (*kFactory)->CreateFileChecksumGenerator({});
   crc->Update(bytes.data(), bytes.size());
   crc->Finalize();
-  uint32_t sum = 0;
-  for (const char byte : crc->GetChecksum()) sum = sum << 8 | static_cast<uint8_t>(byte);
-  return sum;
+  return static_cast<uint32_t>(NumberOf<std::endian::big>(crc->GetChecksum()));
 }
 
 }  // namespace clusterkit::rocks

@@ -144,8 +144,7 @@ void IgnoreErrorsOfOptionsFile(auto& options) {
 }
 
 // A program that has its own plans for the files or the logs, such as encryption, must not find its
-// data in a further file. Releases before 0.2 would open a single store without a look at its
-// version.
+// data in a further file.
 bool UsesIntentLog(const RocksOptions& options, Folder::Use use, const Folder& folder) {
   return options.intent_log && options.sync && use == Folder::Use::kManyStores &&
          &folder.base_env() == ::rocksdb::Env::Default() && folder.options().wal_dir.empty();

@@ -9,6 +9,7 @@
 #include <string>
 #include <string_view>
 
+#include "base/byte_order.h"
 #include "rocksdb/crc32c.h"
 
 namespace clusterkit::rocks {
@@ -20,15 +21,9 @@ constexpr size_t kLengthAt = 4, kTypeAt = 6, kFragmentHeadBytes = 7, kBatchHeadB
 // Any other type is a record of one fragment, in which RocksDB describes the log.
 enum FragmentType : uint8_t { kFull = 1, kFirst = 2, kMiddle = 3, kLast = 4, kCompression = 9 };
 
-uint64_t LittleEndian(std::string_view bytes) {
-  uint64_t number = 0;
-  for (size_t at = bytes.size(); at-- > 0;) number = number << 8 | static_cast<uint8_t>(bytes[at]);
-  return number;
-}
-
 // In these functions `rest` reaches from the head of a fragment to the end of its block.
 size_t FragmentBytes(std::string_view rest) {
-  return kFragmentHeadBytes + LittleEndian(rest.substr(kLengthAt, 2));
+  return kFragmentHeadBytes + NumberOf<std::endian::little>(rest.substr(kLengthAt, 2));
 }
 
 // The bits in which the fragment's checksum is wrong. Empty: the fragment does not fit.
@@ -36,7 +31,8 @@ std::optional<uint32_t> ChecksumError(std::string_view rest, size_t more_head_by
   constexpr uint32_t kMask = 0xa282ead8;  // RocksDB rotates each checksum, and adds this.
   const size_t bytes = FragmentBytes(rest) + more_head_bytes;
   if (bytes > rest.size()) return std::nullopt;
-  const auto stored = static_cast<uint32_t>(LittleEndian(rest.substr(0, kLengthAt)));
+  const auto stored =
+      static_cast<uint32_t>(NumberOf<std::endian::little>(rest.substr(0, kLengthAt)));
   return std::rotl(stored - kMask, 15) ^ Crc32c(rest.substr(kTypeAt, bytes - kTypeAt));
 }
 
@@ -116,9 +112,9 @@ class LogScanner {
     scan_.whole_bytes = end;
     if (type == kCompression) has_batches_ = false;
     if (!has_batches_ || type > kLast || head_.size() < kBatchHeadBytes) return;
-    const uint64_t sequence = LittleEndian(head_.substr(0, 8));
+    const uint64_t sequence = NumberOf<std::endian::little>(head_.substr(0, 8));
     if (!scan_.first_sequence) scan_.first_sequence = sequence;
-    scan_.next_sequence = sequence + LittleEndian(head_.substr(8));
+    scan_.next_sequence = sequence + NumberOf<std::endian::little>(head_.substr(8));
   }
 
   void Break(std::string_view rest, size_t room) {
@@ -132,7 +128,7 @@ class LogScanner {
   // A file system may show the blocks of a deleted log in place of those that it has not written.
   bool IsStale(std::string_view data) const {
     return scan_.next_sequence && data.size() >= 8 &&
-           LittleEndian(data.substr(0, 8)) <= *scan_.next_sequence;
+           NumberOf<std::endian::little>(data.substr(0, 8)) <= *scan_.next_sequence;
   }
 
   bool has_batches_;

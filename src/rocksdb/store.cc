@@ -140,9 +140,6 @@ class Store final : public RocksStore {
 
   uint64_t ChangedBytes() const override { return changed_bytes_; }
   bool Throttled() override { return database_->Throttled(); }
-  std::vector<std::string> DamagedFolders() const override {
-    return UnsalvagedFolders(database_->path());
-  }
   LogStore* log_store() override { return &records_; }
   LogStore* request_store() override { return &requests_; }
   // This call comes regularly, so an idle store gives its memory back, too.

@@ -1,4 +1,4 @@
-// The stores of a process with many shards: one column family for each shard.
+// The stores of a process: one column family for each shard.
 
 #include <algorithm>
 #include <filesystem>
@@ -15,6 +15,7 @@
 #include "rocksdb/damaged_folders.h"
 #include "rocksdb/database.h"
 #include "rocksdb/folder.h"
+#include "rocksdb/former_stores.h"
 #include "rocksdb/opening.h"
 #include "rocksdb/store.h"
 
@@ -31,7 +32,7 @@ class Stores final : public StateMachines {
   }
 
   absl::StatusOr<std::unique_ptr<StateMachine>> Open(const ShardId& shard) override {
-    if (shard.IsZero()) return RocksStore::Open(options_, apply_, answer_);
+    if (rocks::FormerStores::Has(shard)) return former_.Open(shard, apply_, answer_);
     CLUSTERKIT_ASSIGN_OR_RETURN(rocks::Program program,
                                 rocks::ProgramOf(options_, apply_, answer_));
     CLUSTERKIT_RETURN_IF_ERROR(OpenFolder());
@@ -41,12 +42,9 @@ class Stores final : public StateMachines {
   }
 
   absl::StatusOr<std::vector<ShardId>> Stored() override {
-    std::vector<ShardId> stored;
+    std::vector<ShardId> stored = former_.Stored();
     std::error_code error;
-    if (std::filesystem::exists(options_.path + "/CURRENT", error) ||
-        rocks::IsPartlySetAside(options_.path))
-      stored.emplace_back();
-    if (!std::filesystem::exists(SharedPath(), error) && !error) return stored;
+    if (!stored.empty() || (!std::filesystem::exists(SharedPath(), error) && !error)) return stored;
     CLUSTERKIT_RETURN_IF_ERROR(OpenFolder());
     for (const std::string& name : folder_->Families()) {
       if (const auto shard = ShardId::FromHex(name); shard.ok()) stored.push_back(*shard);
@@ -80,10 +78,7 @@ class Stores final : public StateMachines {
   }
 
   std::vector<std::string> DamagedFolders() const override {
-    std::vector<std::string> folders = rocks::UnsalvagedFolders(SharedPath());
-    for (std::string& folder : rocks::UnsalvagedFolders(options_.path))
-      folders.push_back(std::move(folder));
-    return folders;
+    return rocks::UnsalvagedFolders(SharedPath());
   }
 
   // One thread writes for all shards. More would only wait for that one.
@@ -117,6 +112,7 @@ class Stores final : public StateMachines {
   RocksOptions options_;
   const RocksStore::ApplyRecord apply_;
   const RocksStore::AnswerQuery answer_;
+  rocks::FormerStores former_{options_};
   std::shared_ptr<rocks::Folder> folder_;
 };
 

@@ -25,7 +25,7 @@ struct LogChanges {
 // data" of their batch, and this filter finds them when RocksDB replays its write-ahead log.
 //
 // The entries are lost once RocksDB has flushed all families, which each start does. That costs a
-// snapshot of the slots that they have changed, and no data: see LogStore. Release 0.2 skips them.
+// snapshot of the slots that they have changed, and no data: see LogStore.
 //
 // Thread-compatible.
 class WalEntries final : public ::rocksdb::WalFilter {

@@ -5,6 +5,7 @@ clusterkit_library(server
     busy_watch.cc
     command_line.cc
     event_folder.cc
+    export.cc
     flags.cc
     framed_connections.cc
     group.cc
@@ -21,8 +22,6 @@ clusterkit_library(server
     seeds.cc
     server.cc
     server_thread.cc
-    single/founders.cc
-    single/guest_room.cc
     stop_signals.cc
   PUBLIC clusterkit_service PkgConfig::LIBUV
   PRIVATE clusterkit_file clusterkit_uv clusterkit_wire Threads::Threads)

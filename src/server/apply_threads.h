@@ -1,4 +1,4 @@
-// Threads on which the state machines of a process with many shards execute at the same time.
+// Threads on which the state machines of a node of a service execute at the same time.
 
 #ifndef CLUSTERKIT_SERVER_APPLY_THREADS_H_
 #define CLUSTERKIT_SERVER_APPLY_THREADS_H_

@@ -25,8 +25,7 @@ namespace {
 
 constexpr char kServiceUsage[] = R"( ADDRESS --seeds=ADDRESS,... [OPTION]...
   The first ADDRESS is where clients reach this node: HOST:PORT, or a PORT of 127.0.0.1. Other
-  nodes also use the port 10000 above it. In the older mode without seeds, the addresses of all
-  founders follow the first one. Defaults are in parentheses.
+  nodes also use the port 10000 above it. Defaults are in parentheses.
 )";
 constexpr char kGroupUsage[] = R"( ADDRESS --seeds=ADDRESS,... [OPTION]...
   The first ADDRESS is where clients reach this member: HOST:PORT, or a PORT of 127.0.0.1. Other
@@ -95,14 +94,7 @@ class ArgumentReader {
       return absl::InvalidArgumentError(
           "a group finds its members by seeds: give --seeds, which may name this member too");
     }
-    CLUSTERKIT_RETURN_IF_ERROR(CheckSeedOptions(server));
-    if (!server.seeds.empty()) {
-      server.copies = server.copies_with_seeds.value_or(Service::Seeds().copies);
-      return absl::OkStatus();
-    }
-    server.copies_with_seeds.reset();
-    if (needs_seeds_.empty()) return absl::OkStatus();
-    return absl::InvalidArgumentError(absl::StrCat(needs_seeds_, " has no effect without --seeds"));
+    return server.export_to.empty() ? CheckSeedOptions(server) : absl::OkStatus();
   }
 
   absl::Status TakeOwnAddress() {
@@ -135,11 +127,8 @@ class ArgumentReader {
       return Take(*flag, word);
     }
     if (absl::StartsWith(word, "-")) return BadArgument(word, "there is no such option");
-    // A list of founders whose variables are all empty.
-    if (!word.empty() && word.find_first_not_of(", \t") == word.npos) return absl::OkStatus();
-    if (group_) return BadArgument(word, "join the addresses of members by commas in --seeds");
-    const absl::Status taken = TakeAddresses(word, options_.server.founders);
-    return taken.ok() ? taken : BadArgument(word, taken.message());
+    return BadArgument(word, "join the addresses of ", group_ ? "members" : "nodes",
+                       " by commas in --seeds");
   }
 
   absl::Status Take(const Flag& flag, std::string word) {
@@ -157,7 +146,6 @@ class ArgumentReader {
       if (!on) return BadArgument(word, flag.name, " takes true or false");
       value = *on ? "on" : "off";
     }
-    if (flag.name == "--shards" || flag.name == "--weight") needs_seeds_ = flag.name;
     const absl::Status taken = flag.take(value, options_);
     return taken.ok() ? taken : BadArgument(word, flag.name, " ", taken.message());
   }
@@ -167,7 +155,6 @@ class ArgumentReader {
   std::vector<std::string>* const others_;
   size_t next_ = 2;  // After the program and its address.
   Group::Options options_;
-  absl::string_view needs_seeds_;  // A flag that was given.
 };
 
 }  // namespace

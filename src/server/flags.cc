@@ -35,6 +35,17 @@ absl::Status TakeText(FlagText value, FlagText noun, std::string& text) {
   return NeedsUnless(!value.empty(), noun);
 }
 
+absl::Status TakeAddresses(absl::string_view list, std::vector<Endpoint>& addresses) {
+  const size_t before = addresses.size();
+  for (absl::string_view text :
+       absl::StrSplit(list, absl::ByAnyChar(",; \t\r\n"), absl::SkipEmpty())) {
+    CLUSTERKIT_ASSIGN_OR_RETURN(Endpoint address, ReadAddress(text));
+    addresses.push_back(std::move(address));
+  }
+  if (addresses.size() > before) return absl::OkStatus();
+  return absl::InvalidArgumentError("join them by commas, each HOST:PORT or PORT");
+}
+
 absl::Status TakeListenHost(FlagText value, Group::Options& options) {
   const absl::StatusOr<Endpoint> address = ReadAddress(absl::StrCat(value, ":1"));
   // A resolver would take a bare port for an IPv4 address.
@@ -141,12 +152,9 @@ constexpr Flag kServerFlags[] = {
        return TakeNumber(value, "a number", 1, PlacementOptions::kMaxShards,
                          options.server.service.placement.shards);
      }},
-    {"--copies", "N", "the copies of each shard's data (3; without seeds 2)", kNoUse,
+    {"--copies", "N", "the copies of each shard's data (3)", kNoUse,
      [](FlagText value, Group::Options& options) {
-       absl::Status taken =
-           TakeNumber(value, "a number of copies", 1, INT_MAX, options.server.copies.emplace());
-       options.server.copies_with_seeds = options.server.copies;
-       return taken;
+       return TakeNumber(value, "a number of copies", 1, INT_MAX, options.server.copies);
      }},
     {"--weight", "N", "this node's share of the data, relative to the other nodes (100)",
      "this member's share of the slots, relative to the other members (100)",
@@ -236,26 +244,17 @@ constexpr Flag kServerFlags[] = {
      [](FlagText value, Group::Options& options) {
        return SetFlag(options.server.node.crash_evidence, value == "off");
      }},
-    {"--no-record", "", "keep the rules of release 0.1, so that the cluster can go back to it",
+    {"--export", "DIR",
+     "start no node, but save the data of a stopped one that had one shard,\n"
+     "for clusterkit-ctl merge",
      kNoUse,
      [](FlagText value, Group::Options& options) {
-       return SetFlag(options.server.node.allow_record, value == "off");
+       return TakeText(value, "a path", options.server.export_to);
      }},
 };
 
 }  // namespace
 
 std::span<const Flag> ServerFlags() { return kServerFlags; }
-
-absl::Status TakeAddresses(absl::string_view list, std::vector<Endpoint>& addresses) {
-  const size_t before = addresses.size();
-  for (absl::string_view text :
-       absl::StrSplit(list, absl::ByAnyChar(",; \t\r\n"), absl::SkipEmpty())) {
-    CLUSTERKIT_ASSIGN_OR_RETURN(Endpoint address, ReadAddress(text));
-    addresses.push_back(std::move(address));
-  }
-  if (addresses.size() > before) return absl::OkStatus();
-  return absl::InvalidArgumentError("join them by commas, each HOST:PORT or PORT");
-}
 
 }  // namespace clusterkit

@@ -24,9 +24,6 @@ struct Flag {
 // In the order of --help.
 std::span<const Flag> ServerFlags();
 
-// Appends the addresses of a list. InvalidArgument: one is bad, or there is none.
-absl::Status TakeAddresses(absl::string_view list, std::vector<Endpoint>& addresses);
-
 }  // namespace clusterkit
 
 #endif  // CLUSTERKIT_SRC_SERVER_FLAGS_H_

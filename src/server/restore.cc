@@ -56,10 +56,6 @@ absl::StatusOr<ServerOptions> WithRestore(ServerOptions options, bool has_data) 
     }
     return options;
   }
-  if (!options.node.allow_record || (options.seeds.empty() && options.founders.empty())) {
-    return absl::InvalidArgumentError(
-        "--restore bootstraps a new cluster: name --seeds or founders, without --no-record");
-  }
   const bool is_new = !HasState(options);
   if (is_new && has_data) {
     return absl::FailedPreconditionError(

@@ -54,22 +54,8 @@ absl::Status CheckNames(const ServerOptions& options) {
 absl::Status CheckSeedOptions(const ServerOptions& options) {
   CLUSTERKIT_RETURN_IF_ERROR(CheckNames(options));
   if (options.seeds.empty()) {
-    if (options.bootstrap) {
-      return absl::InvalidArgumentError(
-          "--bootstrap concerns nodes with seeds: name some with --seeds, or leave it out");
-    }
-    if (options.expect == 0) return absl::OkStatus();
     return absl::InvalidArgumentError(
-        "--expect counts the nodes that seeds lead to: name some with --seeds, or leave it out");
-  }
-  if (!options.founders.empty()) {
-    return absl::InvalidArgumentError(
-        absl::StrCat("there are seeds, and the founder ", Describe(options.founders.front()),
-                     " too: join all addresses by commas in --seeds, or leave --seeds out"));
-  }
-  if (!options.node.allow_record) {
-    return absl::InvalidArgumentError(
-        "a cluster with seeds needs metadata: leave out --no-record, or name no seeds");
+        "a node finds its cluster by seeds: give --seeds, which may name this node too");
   }
   for (const Endpoint& seed : options.seeds) CLUSTERKIT_RETURN_IF_ERROR(CheckPort(seed.port));
   const Service::Seeds seeds = SeedsOf(options);

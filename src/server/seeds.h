@@ -23,7 +23,7 @@ absl::Status CheckPort(uint16_t port);
 // InvalidArgument: seeds, expect, zone or cluster_name are out of range, or contradict others.
 absl::Status CheckSeedOptions(const ServerOptions& options);
 
-// For Service::Join, without `look_up`. REQUIRES: there are seeds, and CheckSeedOptions passes.
+// For Service::Join, without `look_up`. REQUIRES: CheckSeedOptions passes.
 // FailedPrecondition: the bus is closed to a seed.
 absl::StatusOr<Service::Seeds> SeedBuses(const ServerOptions& options);
 

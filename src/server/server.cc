@@ -28,17 +28,17 @@
 #include "server/apply_threads.h"
 #include "server/busy_watch.h"
 #include "server/event_folder.h"
-#include "server/serving_thread.h"
-#include "server/single/founders.h"
-#include "server/single/guest_room.h"
+#include "server/export.h"
 #include "server/line_clients.h"
 #include "server/log/server_log.h"
 #include "server/restore.h"
 #include "server/seeds.h"
+#include "server/serving_thread.h"
 #include "server/stop_signals.h"
 #include "server/watching.h"
 #include "server_core/server_core.h"
 #include "server_core/settings.h"
+#include "service/migration/former_layout.h"
 #include "uv/blocking_threads.h"
 #include "uv/later.h"
 #include "uv/own_loop.h"
@@ -83,13 +83,12 @@ ServerOptions WithListeners(ServerOptions options, ServerLog& log) {
   return options;
 }
 
-// A guest's state file is opened long after the start.
 ServerOptions WithFixedDirectory(ServerOptions options) {
   options.directory = file::AbsolutePath(options.directory);
   return options;
 }
 
-absl::StatusOr<ServerCore::Contacts> PeersOf(const ServerOptions& options) {
+absl::StatusOr<Service::Seeds> PeersOf(const ServerOptions& options) {
   if (IsWildcard(options.host)) {
     return absl::InvalidArgumentError(absl::StrCat(
         "nobody can call this node at ", options.host, ": give it an address at which others ",
@@ -104,12 +103,7 @@ absl::StatusOr<ServerCore::Contacts> PeersOf(const ServerOptions& options) {
         "with `security` as client_security each client could operate the cluster and join it: "
         "load other files for clients, as docs/security.md shows");
   }
-  ServerCore::Contacts peers;
-  CLUSTERKIT_ASSIGN_OR_RETURN(peers.founders, FounderBuses(options));
-  if (!options.seeds.empty()) {
-    CLUSTERKIT_ASSIGN_OR_RETURN(peers.seeds, SeedBuses(options));
-  }
-  return peers;
+  return SeedBuses(options);
 }
 
 // The options that are set, and that only a service has a use for.
@@ -117,7 +111,7 @@ std::vector<const char*> FlagsForData(const ServerOptions& options) {
   const ServiceOptions usual;
   const PlacementOptions& placement = options.service.placement;
   std::vector<const char*> flags;
-  if (options.copies_with_seeds) flags.push_back("--copies");
+  if (options.copies != ServerOptions().copies) flags.push_back("--copies");
   if (options.copies_port != 0) flags.push_back("--copies-port");
   if (options.service.reads != usual.reads) flags.push_back("--reads");
   if (placement.shards != usual.placement.shards) flags.push_back("--shards");
@@ -128,13 +122,10 @@ std::vector<const char*> FlagsForData(const ServerOptions& options) {
   return flags;
 }
 
-// The one shard and a guest do not wait for each other.
-int SyncThreadsOf(const ServerData& data) {
-  if (data.group) return 1;
-  return data.one != nullptr ? 4 : data.machines->SyncThreads();
-}
+int SyncThreadsOf(const ServerData& data) { return data.group ? 1 : data.machines->SyncThreads(); }
+
 int ApplyThreadsOf(const ServerData& data) {
-  return data.one != nullptr || data.group ? 1 : data.machines->ApplyThreads();
+  return data.group ? 1 : data.machines->ApplyThreads();
 }
 
 }  // namespace
@@ -143,11 +134,11 @@ int ApplyThreadsOf(const ServerData& data) {
 class Server::Impl : public Observer {
  public:
   static absl::StatusOr<std::unique_ptr<Server>> Open(const ServerOptions& options, ServerData data,
-                                                      ServerCore::Contacts peers) {
+                                                      Service::Seeds seeds) {
     CLUSTERKIT_ASSIGN_OR_RETURN(const uint64_t seed, os::RandomSeed());
     CLUSTERKIT_ASSIGN_OR_RETURN(std::unique_ptr<uv::OwnLoop> loop, uv::OwnLoop::Open());
     auto impl = std::make_unique<Impl>(options, std::move(data), std::move(loop), seed);
-    CLUSTERKIT_RETURN_IF_ERROR(impl->Start(std::move(peers)));
+    CLUSTERKIT_RETURN_IF_ERROR(impl->Start(std::move(seeds)));
     return std::unique_ptr<Server>(new Server(std::move(impl)));
   }
 
@@ -164,24 +155,22 @@ class Server::Impl : public Observer {
         loop_(&uv_),
         bus_(&uv_, options.node, options.security),
         copies_(&uv_, options.node, options.security),
-        room_(&uv_, options_, bus_, copies_, data_.machines),
         clients_(
             &uv_, options_, [this](auto then) { later_.Add(std::move(then)); },
             [this] { return node_->options().open_bus; }),
         later_(&uv_),
-        core_(
-            options_, data_,
-            {{room_.copies(), [this] { return ServiceTime(); },
-              [this](std::function<void()> then) { later_.Add(std::move(then)); }, seed,
-              [this](auto work, auto then) { RunAside(std::move(work), std::move(then)); },
-              [] { return absl::Now(); }, room_.ports(),
-              [this](size_t count, auto job) { RunTogether(count, job); }, &busy_},
-             &clients_.framed(),
-             [this] { uv_stop(&uv_); }}) {}
+        core_(options_, data_,
+              {{&copies_, [this] { return ServiceTime(); },
+                [this](std::function<void()> then) { later_.Add(std::move(then)); }, seed,
+                [this](auto work, auto then) { RunAside(std::move(work), std::move(then)); },
+                [] { return absl::Now(); },
+                [this](size_t count, auto job) { RunTogether(count, job); }, &busy_},
+               &clients_.framed(),
+               [this] { uv_stop(&uv_); }}) {}
 
   ~Impl() override { running_ = false; }
 
-  absl::Status Start(ServerCore::Contacts peers) {
+  absl::Status Start(Service::Seeds seeds) {
     CLUSTERKIT_RETURN_IF_ERROR(busy_.Start());
     const std::string path = StatePathOf(options_);
     CLUSTERKIT_ASSIGN_OR_RETURN(store_, FileStateStore::Open(path, [this](auto work, auto then) {
@@ -189,15 +178,13 @@ class Server::Impl : public Observer {
                                 }));
     options_.node = NodeOptionsOf(options_);
     CLUSTERKIT_ASSIGN_OR_RETURN(
-        node_, Node::Start(options_.node, {&loop_, room_.bus(), &codec_, store_.get(), this}));
+        node_, Node::Start(options_.node, {&loop_, &bus_, &codec_, store_.get(), this}));
     if (!data_.group) OpenNotes();
-    if (peers.seeds) {
-      peers.seeds->look_up = [this](const Endpoint& seed, Service::Seeds::Found found) {
-        lookups_.LookUp(seed, std::move(found));
-      };
-    }
+    seeds.look_up = [this](const Endpoint& seed, Service::Seeds::Found found) {
+      lookups_.LookUp(seed, std::move(found));
+    };
     CLUSTERKIT_RETURN_IF_ERROR(
-        core_.Start(node_.get(), std::move(peers), [this] { return copies_.port(); }));
+        core_.Start(node_.get(), std::move(seeds), [this] { return copies_.port(); }));
     CLUSTERKIT_RETURN_IF_ERROR(
         clients_.Listen({options_.listen_host.value_or(options_.host), options_.port}));
     if (options_.http_port != 0) {
@@ -358,7 +345,6 @@ class Server::Impl : public Observer {
   uv_loop_t& uv_ = *own_loop_->get();
   uv::Loop loop_;
   uv::Transport bus_, copies_;
-  GuestRoom room_;
   LineClients clients_;
   ProtobufCodec codec_;
   std::unique_ptr<FileStateStore> store_;
@@ -385,39 +371,31 @@ Server::~Server() {
 }
 
 absl::StatusOr<std::unique_ptr<Server>> Server::Start(const ServerOptions& options,
-                                                      StateMachine* machine) {
-  const bool has_data = !options.restore.empty() && !machine->Bookmark().empty();
-  CLUSTERKIT_ASSIGN_OR_RETURN(const ServerOptions whole,
-                              WithRestore(options, has_data));
-  CLUSTERKIT_ASSIGN_OR_RETURN(ServerCore::Contacts peers, PeersOf(options));
-  return Impl::Open(whole, ServerData{.one = machine}, std::move(peers));
-}
-
-absl::StatusOr<std::unique_ptr<Server>> Server::Start(const ServerOptions& options,
                                                       StateMachines& machines) {
-  CLUSTERKIT_ASSIGN_OR_RETURN(ServerCore::Contacts peers, PeersOf(options));
+  if (!options.export_to.empty()) return ExportNode(options, machines);
+  CLUSTERKIT_ASSIGN_OR_RETURN(Service::Seeds seeds, PeersOf(options));
   CLUSTERKIT_ASSIGN_OR_RETURN(const std::vector<ShardId> stored,
                               Guarded([&] { return machines.Stored(); }));
-  CLUSTERKIT_ASSIGN_OR_RETURN(const ServerOptions whole,
-                              WithRestore(options, !stored.empty()));
-  CLUSTERKIT_ASSIGN_OR_RETURN(ServerData data,
-                              ServerData::Open(machines, stored, peers.seeds.has_value()));
-  return Impl::Open(whole, std::move(data), std::move(peers));
+  // The service would refuse too, but only after the node has rewritten its state file.
+  CLUSTERKIT_RETURN_IF_ERROR(migration::CheckLayout(stored));
+  CLUSTERKIT_ASSIGN_OR_RETURN(const ServerOptions whole, WithRestore(options, !stored.empty()));
+  return Impl::Open(whole, ServerData{.machines = &machines}, std::move(seeds));
 }
 
 absl::StatusOr<std::unique_ptr<Server>> Server::StartMember(const ServerOptions& options,
                                                             Ownership ownership) {
-  if (options.seeds.empty() || !options.restore.empty()) {
+  if (options.seeds.empty() || !options.restore.empty() || !options.export_to.empty()) {
     return absl::InvalidArgumentError(
-        "a group holds no data, and finds its members by seeds: give --seeds, and no --restore");
+        "a group holds no data, and finds its members by seeds: give --seeds, and no --restore "
+        "or --export");
   }
   for (const char* flag : FlagsForData(options)) {
     SinkOf(options).Warn(absl::InvalidArgumentError(
         absl::StrCat("a group holds no data, so ", flag, " has no effect: leave it out")));
   }
   const ServerOptions own = ForGroup(options);
-  CLUSTERKIT_ASSIGN_OR_RETURN(ServerCore::Contacts peers, PeersOf(own));
-  return Impl::Open(own, ServerData{.group = std::move(ownership)}, std::move(peers));
+  CLUSTERKIT_ASSIGN_OR_RETURN(Service::Seeds seeds, PeersOf(own));
+  return Impl::Open(own, ServerData{.group = std::move(ownership)}, std::move(seeds));
 }
 
 void Server::OnRequest(Handler handler) { impl_->clients().set_handler(std::move(handler)); }

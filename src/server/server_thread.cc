@@ -247,13 +247,6 @@ absl::StatusOr<std::unique_ptr<ServerThread>> ServerThread::Launch(const ServerO
 }
 
 absl::StatusOr<std::unique_ptr<ServerThread>> ServerThread::Start(const ServerOptions& options,
-                                                                  StateMachine* machine,
-                                                                  const Setup& setup) {
-  return Launch(
-      WithoutSignals(options), [&](const auto& own) { return Server::Start(own, machine); }, setup);
-}
-
-absl::StatusOr<std::unique_ptr<ServerThread>> ServerThread::Start(const ServerOptions& options,
                                                                   StateMachines& machines,
                                                                   const Setup& setup) {
   return Launch(

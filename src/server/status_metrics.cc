@@ -68,7 +68,7 @@ void AddTraffic(const ServiceReport& report, http::MetricsPage& page) {
   const auto each = [&](const char* name, const char* help, const auto& value) {
     page.Name(name, help, NamedMetric::Type::kCounter);
     for (const ServiceReport::Shard& shard : report.shards) {
-      if (shard.requests > 0 || (shard.led_here && report.many_shards))
+      if (shard.requests > 0 || shard.led_here)
         page.Sample({{"shard", ops::ShortId(shard.placed.id.ToHex())}}, value(shard));
     }
   };

@@ -11,6 +11,7 @@
 #include "model/member_tags.h"
 #include "model/partitions.h"
 #include "model/token_table.h"
+#include "node/internals.h"
 
 namespace clusterkit {
 namespace {
@@ -121,7 +122,8 @@ void PutGroup(const Node& node, Instant now, ops::Overview& overview) {
     ops::Overview::Own& own = *entry.mutable_own();
     own.set_yields(yields);
     own.mutable_holding()->set_stops(hosting != nullptr && hosting->departure);
-    PutHolding(*node.tokens(), now, SlotsToRelease(node, *view), *own.mutable_holding());
+    PutHolding(*NodeInternals::Tokens(node), now, SlotsToRelease(node, *view),
+               *own.mutable_holding());
   }
 }
 

@@ -7,7 +7,6 @@
 
 #include "absl/strings/str_cat.h"
 #include "base/status_macros.h"
-#include "model/guest.h"
 #include "ops/assessment.h"
 #include "server_core/settings.h"
 
@@ -41,15 +40,13 @@ absl::StatusOr<RecoveryPlan> PlanHavingHeardAll(Node& node) {
 }  // namespace
 
 Operations::Operations(const ServerOptions& options, Node& node, Service* service,
-                       const Ownership* group, const Service::Ports& ports, FramedPort& connections,
-                       RemovalCheck check_founding)
+                       const Ownership* group, const Service::Ports& ports, FramedPort& connections)
     : options_(options),
       node_(node),
       service_(service),
       group_(group),
       ports_(ports),
-      connections_(connections),
-      check_founding_(std::move(check_founding)) {
+      connections_(connections) {
   if (service != nullptr) backups_.emplace(*service);
   connections_.Serve(StreamRole::kOperator, this);
 }
@@ -177,7 +174,7 @@ absl::Status Operations::Execute(const v1::OperatorRequest& request,
     case Request::kForget:
       return Forget(request.forget().node());
     case Request::kHandOver:
-      return HandOver(TimeOfRequest(request.hand_over().at_most_ms()));
+      return HandOver();
     case Request::kTakePrimaries:
       service_->YieldPrimaries(false);
       return absl::OkStatus();
@@ -232,7 +229,6 @@ void Operations::Yield(bool yields) {
 }
 
 absl::Status Operations::Leave(absl::Duration at_most) {
-  CLUSTERKIT_RETURN_IF_ERROR(check_founding_(node_.view()->self().id));
   const ops::Overview overview = Look();
   CLUSTERKIT_RETURN_IF_ERROR(ops::CheckRemoval(overview, overview.self()));
   CLUSTERKIT_RETURN_IF_ERROR(node_.Leave(at_most));
@@ -248,26 +244,16 @@ absl::Status Operations::Forget(const std::string& id) {
     return absl::UnavailableError("the node is online: tell it to leave instead");
   }
   CLUSTERKIT_RETURN_IF_ERROR(ops::CheckRemoval(overview, id));
-  CLUSTERKIT_RETURN_IF_ERROR(check_founding_(node));
-  const std::shared_ptr<const ClusterView> view = node_.view();
   CLUSTERKIT_RETURN_IF_ERROR(node_.Forget(node));
-  // A guest that stays shows as a node of its own, and can be removed as one.
-  for (const auto& other : view->nodes()) {
-    if (HostOfGuest(other->details) == node) node_.Forget(other->id).IgnoreError();
-  }
   Tell(absl::StrCat("has removed node ", node.ToHex()));
   return absl::OkStatus();
 }
 
-absl::Status Operations::HandOver(absl::Duration at_most) {
+absl::Status Operations::HandOver() {
   if (departure_.leaving) return absl::FailedPreconditionError("the node is leaving already");
   const ops::Overview overview = Look();
   CLUSTERKIT_RETURN_IF_ERROR(ops::CheckHandOver(overview, overview.self()));
-  if (overview.has_placement()) {
-    service_->YieldPrimaries(true);
-  } else {
-    CLUSTERKIT_RETURN_IF_ERROR(node_.HandOver(at_most));
-  }
+  service_->YieldPrimaries(true);
   departure_ = {};
   Tell("has told this node to hand over");
   return absl::OkStatus();
@@ -275,9 +261,6 @@ absl::Status Operations::HandOver(absl::Duration at_most) {
 
 absl::Status Operations::Pause(bool paused) {
   const ServiceReport report = service_->Report();
-  if (!report.many_shards) {
-    return absl::FailedPreconditionError("this node has one shard, and no placement");
-  }
   if (report.policy.paused != paused)
     Tell(paused ? "has paused placement" : "has resumed placement");
   service_->PauseCluster(paused);

@@ -20,12 +20,10 @@ namespace clusterkit {
 // Loop thread only.
 class Operations final : public FrameHandler {
  public:
-  using RemovalCheck = std::function<absl::Status(const NodeId&)>;
-
   // All arguments must outlive this object. It serves the operators of `connections`. A member of a
   // group has a `group` instead of a `service`, and goes by the clocks of `ports`.
   Operations(const ServerOptions& options, Node& node, Service* service, const Ownership* group,
-             const Service::Ports& ports, FramedPort& connections, RemovalCheck check_founding);
+             const Service::Ports& ports, FramedPort& connections);
 
   // See Overview::Own::manual_bootstrap.
   void set_manual_bootstrap(bool manual) { manual_bootstrap_ = manual; }
@@ -56,7 +54,7 @@ class Operations final : public FrameHandler {
   void Yield(bool yields);
   absl::Status Leave(absl::Duration at_most);
   absl::Status Forget(const std::string& id);
-  absl::Status HandOver(absl::Duration at_most);
+  absl::Status HandOver();
   absl::Status Pause(bool paused);
   absl::Status Bootstrap(const v1::OperatorRequest::Bootstrap& request);
   absl::Status PlanRecovery(v1::Losses& losses);
@@ -69,7 +67,6 @@ class Operations final : public FrameHandler {
   const Ownership* const group_;
   const Service::Ports& ports_;
   FramedPort& connections_;
-  const RemovalCheck check_founding_;
   DepartureState departure_;
   bool manual_bootstrap_ = false;
   bool told_bootstrap_ = false;  // The tool repeats its order, and the log needs it once.

@@ -19,7 +19,7 @@ bool Readiness::IsAwaited(const ServiceReport& report, const Node& node, Instant
   using State = placement::Copy::State;
   const std::shared_ptr<const ClusterView> latest = node.view();
   const ClusterView& view = *latest;
-  if (!report.many_shards || view.self().voting == Voting::kWitness) return false;
+  if (view.self().voting == Voting::kWitness) return false;
   if (view.record() == nullptr || report.shards.empty()) return true;
   const NodeId& self = view.self().id;
   if (!began_empty_) {
@@ -88,7 +88,7 @@ void Readiness::Tick(const Service& service, const Node& node, bool ready, Insta
 }
 
 bool Readiness::IsBehind(const ServiceReport& report, const NodeId& self, Instant now) const {
-  if (awaited_ && report.many_shards) return true;
+  if (awaited_) return true;
   return std::ranges::any_of(report.shards, [&](const ServiceReport::Shard& shard) {
     const auto left = left_at_.find(shard.placed.id);
     return !shard.placed.slots.Empty() && shard.placed.copies.size() <= kMaxCopies &&

@@ -10,8 +10,6 @@
 #include "node/bootstrap/seeds.h"
 #include "server_core/settings.h"
 #include "service/context.h"
-#include "service/single/founding.h"
-#include "service/single/guest_ports.h"
 
 namespace clusterkit {
 namespace {
@@ -20,8 +18,6 @@ namespace {
 constexpr absl::Duration kFarewell = absl::Seconds(5);
 // The same while a new copy is filled from this node. Kubernetes allows 30 s by default.
 constexpr absl::Duration kFarewellOfLastCopy = absl::Seconds(25);
-// A primary whose state machine has failed waits so long for a successor before its process ends.
-constexpr absl::Duration kLastWait = absl::Seconds(1);
 
 bool FillsFromLastCopy(const std::vector<placement::Shard>& shards, const ClusterView& view) {
   using State = placement::Copy::State;
@@ -40,42 +36,19 @@ bool FillsFromLastCopy(const std::vector<placement::Shard>& shards, const Cluste
 
 }  // namespace
 
-absl::StatusOr<ServerData> ServerData::Open(StateMachines& machines,
-                                            const std::vector<ShardId>& stored, bool has_seeds) {
-  const bool had_many = std::ranges::any_of(
-      stored, [](const ShardId& id) { return !id.IsZero() && id != GuestStoreId(); });
-  if (had_many && !has_seeds) {
-    return absl::FailedPreconditionError(
-        "this node has data of a cluster with many shards in a process: start it with --seeds");
-  }
-  ServerData data{.machines = &machines};
-  if (has_seeds && (had_many || stored.empty())) return data;
-  CLUSTERKIT_ASSIGN_OR_RETURN(data.owned, machines.Open(ShardId()));
-  data.one = data.owned.get();
-  if (data.one == nullptr) return absl::InternalError("StateMachines::Open has returned null");
-  return data;
-}
-
 ServerCore::ServerCore(const ServerOptions& options, const ServerData& data, Ports ports)
     : options_(options),
       ports_(std::move(ports)),
       group_(data.group),
       durable_(data.machines != nullptr && data.machines->Durable()) {
-  if (data.one != nullptr) {
-    service_.emplace(options.service, data.one, ports_.service);
-  } else if (!group_) {
-    service_.emplace(options.service, *data.machines, ports_.service);
-  }
+  if (!group_) service_.emplace(options.service, *data.machines, ports_.service);
 }
 
-absl::Status ServerCore::StartService(Contacts contacts,
+absl::Status ServerCore::StartService(Service::Seeds seeds,
                                       absl::FunctionRef<uint16_t()> copies_port) {
   CLUSTERKIT_RETURN_IF_ERROR(
       service_->Start(node_, {options_.listen_host.value_or(options_.host), options_.copies_port}));
-  // Other founders take a node with a port for one that has told whether it is a founder.
-  if (!contacts.founders.empty())
-    service_->Join(std::move(contacts.founders), CopiesOfFounders(options_));
-  if (contacts.seeds) CLUSTERKIT_RETURN_IF_ERROR(service_->Join(*std::move(contacts.seeds)));
+  CLUSTERKIT_RETURN_IF_ERROR(service_->Join(std::move(seeds)));
   Options announced = node_->options();
   announced.details.metadata[Service::kCopiesPort] = absl::StrCat(copies_port());
   return node_->Reconfigure(announced);
@@ -91,24 +64,20 @@ absl::Status ServerCore::JoinGroup(Service::Seeds seeds) {
   return node_->JoinGroup(std::move(ownership));
 }
 
-absl::Status ServerCore::Start(Node* node, Contacts contacts,
+absl::Status ServerCore::Start(Node* node, Service::Seeds seeds,
                                absl::FunctionRef<uint16_t()> copies_port) {
   node_ = node;
-  auto check_founding = [node, founders = contacts.founders](const NodeId& leaving) {
-    return CheckFoundingSpares(founders, *node->view(), leaving);
-  };
-  const bool manual = contacts.seeds && !(group_ && group_->arbiter != nullptr) &&
-                      !SeedOptions{.buses = contacts.seeds->buses,
-                                   .bootstrap = contacts.seeds->bootstrap,
-                                   .durable = durable_}
-                           .IsAutomatic(options_.host);
-  CLUSTERKIT_RETURN_IF_ERROR(group_ ? JoinGroup(contacts.seeds.value_or(Service::Seeds()))
-                                    : StartService(std::move(contacts), copies_port));
+  const bool manual =
+      !(group_ && group_->arbiter != nullptr) &&
+      !SeedOptions{.buses = seeds.buses, .bootstrap = seeds.bootstrap, .durable = durable_}
+           .IsAutomatic(options_.host);
+  CLUSTERKIT_RETURN_IF_ERROR(group_ ? JoinGroup(std::move(seeds))
+                                    : StartService(std::move(seeds), copies_port));
   if (options_.serve_clients)
     clients_.emplace(options_, ports_.clients, service(), node, ports_.service.now,
                      ports_.service.post);
   operations_.emplace(options_, *node, service(), group_ ? &*group_ : nullptr, ports_.service,
-                      *ports_.clients, std::move(check_founding));
+                      *ports_.clients);
   operations_->set_manual_bootstrap(manual);
   return absl::OkStatus();
 }
@@ -123,12 +92,8 @@ absl::Status ServerCore::Tick() {
   operations_->Tick(status.ready);
   const absl::Status& health = status.health;
   if (health.ok()) return health;
-  const bool known = failed_at_.has_value();
-  const Instant now = ports_.service.now();
-  failed_at_ = failed_at_.value_or(now);
-  const bool replaced = node_->view()->self().slot_count == 0;
-  if (replaced || now - *failed_at_ >= kLastWait) ports_.exit();
-  return known ? absl::OkStatus() : health;
+  ports_.exit();
+  return std::exchange(failed_, true) ? absl::OkStatus() : health;
 }
 
 void ServerCore::ReportBusy(absl::Duration held) {
@@ -165,7 +130,7 @@ bool ServerCore::Misleads(const Event& event) const {
   const bool of_role = std::holds_alternative<SlotsRebound>(event) ||
                        std::holds_alternative<RoleChanged>(event) ||
                        std::holds_alternative<ConfigEpochChanged>(event);
-  return of_role && !options_.seeds.empty() && service_ && service_->Report().many_shards;
+  return of_role && service_;
 }
 
 void ServerCore::OnEvent(const Event& event, Instant now) {

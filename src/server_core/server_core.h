@@ -16,16 +16,9 @@
 
 namespace clusterkit {
 
-// The state machine of a process with one shard, or else those of a process with many, or else
-// the handlers of a group's member.
+// The state machines of a service's node, or else the handlers of a group's member.
 struct ServerData {
-  // Chooses the form by what `machines` has stored, as Server::Start describes.
-  static absl::StatusOr<ServerData> Open(StateMachines& machines,
-                                         const std::vector<ShardId>& stored, bool has_seeds);
-
-  StateMachine* one = nullptr;
-  StateMachines* machines = nullptr;              // Beside `one` these are for a guest.
-  std::unique_ptr<StateMachine> owned = nullptr;  // Null, or `one`.
+  StateMachines* machines = nullptr;
   std::optional<Ownership> group = std::nullopt;  // Without seeds and weight.
 };
 
@@ -38,11 +31,6 @@ class ServerCore final {
     FramedPort* clients = nullptr;
     std::function<void()> exit;  // Ends the loop.
   };
-  // Where the node looks for its cluster.
-  struct Contacts {
-    std::vector<Endpoint> founders = {};  // Their buses.
-    std::optional<Service::Seeds> seeds = std::nullopt;
-  };
 
   // `options`, what `data` points to and the ports outlive this object. REQUIRES: `options` has an
   // `on_notice`.
@@ -50,7 +38,7 @@ class ServerCore final {
 
   // `node` runs with NodeOptionsOf(). `copies_port` tells the port at which the service's transport
   // has begun to listen. The errors of Service::Start and Service::Join.
-  absl::Status Start(Node* node, Contacts contacts, absl::FunctionRef<uint16_t()> copies_port);
+  absl::Status Start(Node* node, Service::Seeds seeds, absl::FunctionRef<uint16_t()> copies_port);
   // The node of a group keeps its own time, and an idle member should cost little.
   absl::Duration tick_interval() const { return group_ ? absl::Milliseconds(500) : Service::kTick; }
   // Call it at that interval. Once it returns the error of a state machine that has failed.
@@ -60,17 +48,17 @@ class ServerCore final {
   // See Server::Stop.
   void Stop();
   void OnEvent(const Event& event, Instant now);
-  // A node with many shards has a role and slots of its own only for a moment of the bootstrap, and
+  // A service's node has a role and slots of its own only for a moment of the bootstrap, and
   // no later event takes those back.
   bool Misleads(const Event& event) const;
 
-  bool failed() const { return halted_ || failed_at_; }
+  bool failed() const { return halted_ || failed_; }
   Service* service() { return service_ ? &*service_ : nullptr; }  // Null in a group.
   // Null before Start().
   Operations* operations() { return operations_ ? &*operations_ : nullptr; }
 
  private:
-  absl::Status StartService(Contacts contacts, absl::FunctionRef<uint16_t()> copies_port);
+  absl::Status StartService(Service::Seeds seeds, absl::FunctionRef<uint16_t()> copies_port);
   absl::Status JoinGroup(Service::Seeds seeds);
 
   const ServerOptions& options_;
@@ -82,7 +70,7 @@ class ServerCore final {
   std::optional<Service> service_;
   std::optional<Operations> operations_;
   Certificates certificates_{options_};
-  std::optional<Instant> failed_at_;  // When the state machine was found to have failed.
+  bool failed_ = false;  // The state machine has.
   bool stopping_ = false, halted_ = false;
 };
 

@@ -9,7 +9,7 @@ Service::Seeds SeedsOf(const ServerOptions& options) {
   for (const Endpoint& seed : options.seeds) seeds.buses.push_back(BusOf(seed));
   seeds.expect = options.expect;
   seeds.bootstrap = options.bootstrap;
-  seeds.copies = options.copies_with_seeds.value_or(options.copies.value_or(seeds.copies));
+  seeds.copies = options.copies;
   return seeds;
 }
 
@@ -34,9 +34,8 @@ Options NodeOptionsOf(const ServerOptions& options) {
   node.details.metadata[Service::kCopiesPort] = std::to_string(0);  // Not known yet.
   node.safe_writes = true;
   // With a single copy there is none to wait for.
-  const int copies = options.seeds.empty() ? CopiesOfFounders(options) : SeedsOf(options).copies;
-  node.min_copies = std::min(node.min_copies, std::max(1, copies));
-  if (!options.seeds.empty()) node.min_copies_rises = true;
+  node.min_copies = std::min(node.min_copies, std::max(1, options.copies));
+  node.min_copies_rises = true;
   if (node.voting == Voting::kWithSlots) node.voting = Voting::kAlways;
   return node;
 }

@@ -16,9 +16,6 @@ inline Endpoint BusOf(const Endpoint& client) {
   return {client.host, static_cast<uint16_t>(client.port + kBusAbove)};
 }
 
-// For a cluster without seeds.
-inline int CopiesOfFounders(const ServerOptions& options) { return options.copies.value_or(2); }
-
 // For Service::Join. The result is not checked, and has no `look_up`.
 Service::Seeds SeedsOf(const ServerOptions& options);
 

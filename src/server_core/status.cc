@@ -6,9 +6,7 @@
 #include <tuple>
 #include <vector>
 
-#include "model/guest.h"
 #include "server_core/certificates.h"
-#include "server_core/settings.h"
 
 namespace clusterkit {
 namespace {
@@ -17,12 +15,6 @@ using ops::Overview;
 
 uint64_t WholeMs(absl::Duration span) {
   return static_cast<uint64_t>(std::max<int64_t>(absl::ToInt64Milliseconds(span), 0));
-}
-
-// Operators deal with processes, so a guest stands for its host, as long as that is a member.
-NodeId HolderOf(const NodeId& id, const ClusterView& view) {
-  const NodeView* node = view.Find(id);
-  return node != nullptr && view.Find(ProcessOf(*node)) != nullptr ? ProcessOf(*node) : id;
 }
 
 void PutNode(const NodeStatus& status, const ClusterView& view, Overview::Node& node) {
@@ -44,10 +36,11 @@ void PutNode(const NodeStatus& status, const ClusterView& view, Overview::Node& 
 void PutCopy(const placement::Copy& placed, const ServiceReport::Shard& shard,
              Overview::Copy& copy) {
   using State = placement::Copy::State;
+  copy.set_node(placed.node.ToHex());
   if (placed.state == State::kBehind) copy.set_state(Overview::Copy::BEHIND);
   if (placed.state == State::kFilling) copy.set_state(Overview::Copy::FILLING);
   const auto replica =
-      std::ranges::find(shard.replicas, placed.node, &Service::Status::Replica::node);
+      std::ranges::find(shard.replicas, placed.node, &ServiceReport::Replica::node);
   if (shard.led_here && placed.node != shard.placed.primary)
     copy.set_unconfirmed(replica == shard.replicas.end() || replica->records == 0);
   if (replica == shard.replicas.end()) return;
@@ -62,33 +55,12 @@ void PutCopy(const placement::Copy& placed, const ServiceReport::Shard& shard,
   copy.set_slots_to_copy(std::max(left, 1U));
 }
 
-void PutCopies(const ServiceReport::Shard& report, const ClusterView& view,
-               Overview::Shard& shard) {
-  for (const placement::Copy& placed : report.placed.copies) {
-    const NodeId holder = HolderOf(placed.node, view);
-    Overview::Copy copy;
-    PutCopy(placed, report, copy);
-    copy.set_node(holder.ToHex());
-    copy.set_guest(holder != placed.node);
-    if (copy.guest() && view.Find(placed.node)->health != Health::kOnline)
-      copy.set_state(Overview::Copy::BEHIND);
-    // A guest and its host fail together, and count as one copy.
-    const auto twin =
-        std::ranges::find(*shard.mutable_copies(), copy.node(), &Overview::Copy::node);
-    if (twin == shard.mutable_copies()->end()) {
-      *shard.add_copies() = std::move(copy);
-    } else if (twin->state() != Overview::Copy::IN_SYNC) {
-      *twin = std::move(copy);
-    }
-  }
-}
-
-void PutShard(const ServiceReport::Shard& report, const ClusterView& view, Overview::Shard& shard) {
+void PutShard(const ServiceReport::Shard& report, Overview::Shard& shard) {
   const placement::Shard& placed = report.placed;
   shard.set_id(placed.id.ToHex());
   ops::PutSlots(placed.slots, *shard.mutable_slots());
-  shard.set_primary(HolderOf(placed.primary, view).ToHex());
-  PutCopies(report, view, shard);
+  shard.set_primary(placed.primary.ToHex());
+  for (const placement::Copy& copy : placed.copies) PutCopy(copy, report, *shard.add_copies());
   shard.set_bytes(placed.bytes);
   shard.set_tainted(report.tainted);
   if (placed.outgoing) shard.set_outgoing(placed.outgoing->ToHex());
@@ -137,7 +109,7 @@ void PutPolicy(const placement::Policy& policy, Overview& overview) {
 }
 
 void PutOwn(const Service::Status& status, const ServiceReport& report, Overview::Own& own) {
-  own.set_paused(report.many_shards && report.policy.paused);
+  own.set_paused(report.policy.paused);
   own.set_yields(report.yields);
   own.set_standby(report.standby);
   if (!status.health.ok()) own.set_failure(status.health.ToString());
@@ -190,11 +162,10 @@ Overview OverviewOf(Node& node, const Service::Status& status, const ServiceRepo
   overview.set_self(view->self().id.ToHex());
   overview.set_cluster_name(node.options().cluster_name);
   overview.set_node_timeout_ms(WholeMs(node.options().node_timeout));
-  overview.set_copies(static_cast<uint32_t>(CopiesOfFounders(options)));
   overview.set_min_copies(static_cast<uint32_t>(node.options().min_copies));
   int voters_online = 0;
   for (const NodeStatus& known : node.Status().nodes) {
-    if (known.handshake || HolderOf(known.view.id, *view) != known.view.id) continue;
+    if (known.handshake) continue;
     Overview::Node& entry = *overview.add_nodes();
     PutNode(known, *view, entry);
     if (const auto slow = report.slow_nodes.find(known.view.id); slow != report.slow_nodes.end())
@@ -219,14 +190,14 @@ Overview OverviewOf(Node& node, const Service::Status& status, const ServiceRepo
   }
   overview.set_spare_voters(voters_online - view->Quorum());
   if (view->record() != nullptr) PutRecord(*view->record(), overview);
-  if (report.many_shards) PutPolicy(report.policy, overview);
   if (node.options().group) {
     overview.set_group(true);
     overview.set_copies(1);
     overview.set_min_copies(1);
+  } else {
+    PutPolicy(report.policy, overview);
   }
-  for (const ServiceReport::Shard& shard : report.shards)
-    PutShard(shard, *view, *overview.add_shards());
+  for (const ServiceReport::Shard& shard : report.shards) PutShard(shard, *overview.add_shards());
   if (overview.has_record() &&
       (!status.ready || !std::ranges::all_of(overview.nodes(), ops::IsOnline))) {
     const absl::StatusOr<RecoveryPlan> plan = node.PlanRecovery();

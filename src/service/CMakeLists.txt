@@ -3,7 +3,7 @@ clusterkit_library(service
   INTERNAL_API service/copy/bookmark.h service/requests/traffic.h
     service/requests/client_gateway.h
     service/copy/call_notes.h service/copy/harmful_calls.h
-    service/single/founding.h service/single/shared_listener.h
+    service/migration/former_layout.h service/migration/merge.h
   SOURCES
     agreed_clock.cc
     context.cc
@@ -31,15 +31,16 @@ clusterkit_library(service
     hosted/joint_batches.cc
     hosted/leadership_transfer.cc
     hosted/node_report.cc
-    hosted/row_assignment.cc
     hosted/shard_stores.cc
     hosted/shared_links.cc
+    migration/former_layout.cc
+    migration/merge.cc
     moves/move_commands.cc
     moves/move_targets.cc
     moves/slot_arrivals.cc
     moves/slot_departures.cc
-    moves/slot_recalls.cc
     moves/slot_streams.cc
+    replication/assignment.cc
     replication/copy_receiver.cc
     replication/copy_sender.cc
     replication/entry_clock.cc
@@ -59,7 +60,6 @@ clusterkit_library(service
     replication/shard_replica_batches.cc
     replication/shard_replica_reports.cc
     replication/wake_ups.cc
-    reporting.cc
     requests/client_gateway.cc
     requests/held_requests.cc
     requests/read_policy.cc
@@ -69,13 +69,5 @@ clusterkit_library(service
     requests/traffic.cc
     requests/waiters.cc
     service.cc
-    single/founding.cc
-    single/guest.cc
-    single/guest_keeper.cc
-    single/guest_plan.cc
-    single/joining.cc
-    single/node_control.cc
-    single/shared_listener.cc
-    single/single_shard.cc
   PUBLIC clusterkit_node)
-clusterkit_batch_by_folder(clusterkit_service copy+moves hosted+. requests+single)
+clusterkit_batch_by_folder(clusterkit_service copy+moves hosted+. requests+migration)

@@ -91,15 +91,15 @@ class ServiceContext {
     const std::shared_ptr<DiskRoom> disk = std::make_shared<DiskRoom>();
     bool has_clients = false;  // Only clients read at replicas, which needs CopyTrust::age.
     Instant disk_hung = Instant::InfinitePast();  // See ProgressWatch.
-    std::optional<health::LagScores> lags;        // With many shards in each process.
+    std::optional<health::LagScores> lags;        // From Service::Start on.
     std::atomic<int64_t> held_at_ms = INT64_MIN;  // When a long call last ended.
     std::optional<GrantDesk> grants;              // From the construction of the Service on.
     const decltype(ServiceOptions::on_committed)* on_committed = nullptr;  // Outlives all shards.
     HarmfulCalls harmful;
   };
   Process& process() const { return *process_; }
-  bool IsOverloaded() const { return process_->lags && process_->lags->overloaded(); }
-  // This is the context of a guest, or of a hosted replica, in the process of `other`.
+  health::LagScores& lags() const { return *process_->lags; }  // REQUIRES: started().
+  // This is the context of a replica in the process of `other`.
   void JoinProcess(ServiceContext& other) { process_ = other.process_; }
   void RequestLease(LeaseRequest request) const {
     LeaseRequest known = process_->lease_request;

@@ -97,11 +97,11 @@ class LoopPass {
 // One shard's part in the passes of the loop. Thread-compatible.
 class ShardTurn {
  public:
-  explicit ShardTurn(LoopPass* pass) : pass_(pass) {}  // Outlives this. Null: the shard is alone.
+  explicit ShardTurn(LoopPass& pass) : pass_(pass) {}  // `pass` outlives this.
 
   // Whether the shard may work. If it may, that stays so until End().
   bool Take(Instant now) {
-    if (taken_ || (pass_ != nullptr && !pass_->Admits(now))) return taken_;
+    if (taken_ || !pass_.Admits(now)) return taken_;
     taken_at_ = now;
     return taken_ = true;
   }
@@ -114,7 +114,7 @@ class ShardTurn {
   Instant taken_at() const { return taken_at_; }
 
  private:
-  LoopPass* const pass_;
+  LoopPass& pass_;
   bool taken_ = false;
   Instant taken_at_ = Instant::InfinitePast();
 };

@@ -13,7 +13,6 @@ clusterkit_library(sim
     campaign/coverage.cc
     campaign/draft.cc
     campaign/draw.cc
-    campaign/draw_bad_days.cc
     campaign/draw_data.cc
     campaign/draw_elections.cc
     campaign/draw_links.cc
@@ -21,6 +20,7 @@ clusterkit_library(sim
     campaign/draw_operators.cc
     campaign/drill.cc
     campaign/fault_script.cc
+    campaign/former_words.cc
     campaign/healing.cc
     campaign/known_limits.cc
     campaign/record_care.cc
@@ -82,7 +82,6 @@ clusterkit_library(sim
     servers/faults.cc
     servers/grant_watch.cc
     servers/group_run.cc
-    servers/guest_room.cc
     servers/kinds.cc
     servers/load.cc
     servers/load_reads.cc
@@ -99,8 +98,6 @@ clusterkit_library(sim
     servers/volume.cc
     service_client.cc
     service_faults.cc
-    service_script.cc
-    service_workload.cc
     slot_text.cc
     zones.cc
   PUBLIC clusterkit_service

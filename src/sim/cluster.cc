@@ -315,6 +315,8 @@ void Cluster::Crash(const Name& name, bool lose_unsynced, bool host_gone) {
 
 absl::Status Cluster::Restart(const Name& name) { return impl_->StartMachine(impl_->Find(name)); }
 
+Options& Cluster::OptionsOf(const Name& name) { return impl_->Find(name).options(); }
+
 void Cluster::SetDisk(const Name& name, std::optional<PersistentState> content) {
   CLUSTERKIT_CHECK(!Running(name));
   impl_->Find(name).disk().Format(std::move(content));
@@ -324,8 +326,6 @@ void Cluster::DamageDisk(const Name& name) {
   CLUSTERKIT_CHECK(!Running(name));
   impl_->Find(name).disk().Damage();
 }
-
-void Cluster::AllowRecord(const Name& name) { impl_->Find(name).AllowRecord(); }
 
 void Cluster::Readdress(const Name& name) {
   CLUSTERKIT_CHECK(!Running(name));

@@ -19,10 +19,10 @@
 #include <string>
 
 #include "absl/time/time.h"
-#include "clusterkit/node_core.h"
 #include "clusterkit/sim/cluster.h"
 #include "clusterkit/sim/workload.h"
 #include "clusterkit/types.h"
+#include "core/node_core.h"
 
 namespace clusterkit::sim {
 

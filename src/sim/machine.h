@@ -55,6 +55,7 @@ class Machine final : public Scheduler::Target {
   const Name& name() const { return name_; }
   HostId host() const { return host_; }
   const Options& options() const { return options_; }
+  Options& options() { return options_; }  // Of the next start.
   Node* node() const { return process_ == nullptr ? nullptr : process_->node.get(); }
   bool paused() const { return paused_; }
   // Of the process, or of the last one.
@@ -72,7 +73,6 @@ class Machine final : public Scheduler::Target {
   void Suspend();
   void Resume();
   void SetAddress(const Endpoint& bus, const Endpoint& client);
-  void AllowRecord() { options_.allow_record = true; }
   void SetClock(absl::Duration ahead, int64_t drift_ppm);
   // The wall clock of its later processes is so far ahead of the time since the simulation began.
   void SetWallOffset(absl::Duration offset) { wall_offset_ = offset; }

@@ -81,11 +81,6 @@ void SimulatedClient::OnLinkDown(LinkId link, LinkDownCause /*cause*/, const abs
 void SimulatedClient::OnFrame(LinkId link, std::string_view frame) {
   absl::StatusOr<client::Answers> answers = client::DecodeAnswers(frame);
   CLUSTERKIT_CHECK(answers.ok());
-  if (older_) {
-    if (answers->hello) answers->hello->tracks_calls = false;
-    if (answers->table) answers->table->leaderless.clear();
-    answers->version.reset();
-  }
   core_->OnAnswers(link, *std::move(answers), cluster_.LocalNow(name_));
   Poll();
 }

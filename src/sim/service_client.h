@@ -69,10 +69,6 @@ class SimulatedClient : private Transport::Handler {
   absl::Status Submit(ClientCore::Call call) { return Begin(std::move(call)).status(); }
   absl::StatusOr<ClientCore::CallId> Begin(ClientCore::Call call);
   void Cancel(ClientCore::CallId call);
-  // Like a client of release 0.3, this one then sends neither timeouts nor cancels, and compares no
-  // versions. Call it before the first connection is made.
-  void ActAsOlder() { older_ = true; }
-  bool older() const { return older_; }
 
  private:
   LinkId OnAccept(const std::string& /*peer_host*/) override { return {}; }  // Nobody dials it.
@@ -87,7 +83,6 @@ class SimulatedClient : private Transport::Handler {
   const Name name_;
   const std::unique_ptr<Transport> transport_;
   std::unique_ptr<ClientCore> core_;
-  bool older_ = false;
   Instant poll_at_ = Instant::InfiniteFuture();  // The earliest timer that is set.
 };
 

@@ -1,22 +1,8 @@
 #include "sim/service_faults.h"
 
-#include <algorithm>
-
 namespace clusterkit::sim {
 
-absl::Duration FaultyMachine::Busy() const {
-  if (busy_until_ == Instant::InfinitePast()) return absl::ZeroDuration();
-  return std::max(busy_until_ - clock_(), absl::ZeroDuration());
-}
-
-void FaultyMachine::Spend() {
-  if (faults_->call_cost == absl::ZeroDuration()) return;
-  busy_until_ = Now() + faults_->call_cost;
-  longest_busy_ = std::max(longest_busy_, Busy());
-}
-
 absl::StatusOr<std::string> FaultyMachine::Apply(const Change& record) {
-  Spend();
   if (on_apply) on_apply(record.time);
   if (faults_->calls_fail) return absl::InternalError("input/output error");
   return machine_->Apply(record);
@@ -24,21 +10,8 @@ absl::StatusOr<std::string> FaultyMachine::Apply(const Change& record) {
 
 absl::StatusOr<std::string> FaultyMachine::ReadAt(SlotId slot, std::string_view query,
                                                   absl::Time now) {
-  Spend();
   if (faults_->calls_fail) return absl::InternalError("input/output error");
   return machine_->ReadAt(slot, query, now);
-}
-
-StateMachine::Pieces FaultyMachine::Copy(SlotId slot) {
-  return [this, pieces = machine_->Copy(slot)]() mutable {
-    Spend();
-    return pieces();
-  };
-}
-
-absl::Status FaultyMachine::Restore(const Change& piece, bool first) {
-  Spend();
-  return machine_->Restore(piece, first);
 }
 
 StateMachine::Wait FaultyMachine::Sync(std::string_view bookmark) {

@@ -1,5 +1,5 @@
-// What can go wrong around one process of a service, beside its node: the data disk, the port for
-// copies, and a state machine that takes its time.
+// What can go wrong around one process of a service, beside its node: the data disk, and the
+// port for copies.
 
 #ifndef CLUSTERKIT_SRC_SIM_SERVICE_FAULTS_H_
 #define CLUSTERKIT_SRC_SIM_SERVICE_FAULTS_H_
@@ -23,29 +23,23 @@ struct ServiceFaults {
   bool sync_hangs = false, sync_fails = false, port_cut = false;
   bool calls_fail = false;  // Apply() and Read(), as after an error of the disk.
   bool disk_full = false;
-  absl::Duration call_cost;  // Of each call to the state machine.
 };
 
-// Simulated time stands still during a call. So the costs of calls put a clock of the process
-// ahead, which shows for how long the loop would have been held.
 class FaultyMachine : public StateMachine {
  public:
-  // `machine` and `faults` outlive this. `clock`: that of the node.
-  FaultyMachine(StateMachine* machine, const ServiceFaults* faults, std::function<Instant()> clock)
-      : machine_(machine), faults_(faults), clock_(std::move(clock)) {}
-
-  // For how long the process is still busy with the calls so far.
-  absl::Duration Busy() const;
-  Instant Now() const { return clock_() + Busy(); }
-  absl::Duration longest_busy() const { return longest_busy_; }
+  // `machine` and `faults` outlive this.
+  FaultyMachine(StateMachine* machine, const ServiceFaults* faults)
+      : machine_(machine), faults_(faults) {}
 
   absl::StatusOr<std::string> Apply(const Change& record) override;
   absl::StatusOr<std::string> Read(SlotId slot, std::string_view query) override {
     return ReadAt(slot, query, absl::UnixEpoch());
   }
   absl::StatusOr<std::string> ReadAt(SlotId slot, std::string_view query, absl::Time now) override;
-  Pieces Copy(SlotId slot) override;
-  absl::Status Restore(const Change& piece, bool first) override;
+  Pieces Copy(SlotId slot) override { return machine_->Copy(slot); }
+  absl::Status Restore(const Change& piece, bool first) override {
+    return machine_->Restore(piece, first);
+  }
   bool IsEmpty() override { return machine_->IsEmpty(); }
   std::string Bookmark() override { return machine_->Bookmark(); }
   Wait Sync(std::string_view bookmark) override;
@@ -57,13 +51,8 @@ class FaultyMachine : public StateMachine {
   std::function<void(absl::Time)> on_apply;  // Hears the time of each record. May be null.
 
  private:
-  void Spend();
-
   StateMachine* machine_;
   const ServiceFaults* faults_;
-  std::function<Instant()> clock_;
-  Instant busy_until_ = Instant::InfinitePast();
-  absl::Duration longest_busy_;
 };
 
 // While the port is cut, nothing passes on the links that others have dialled to it.

@@ -256,12 +256,11 @@ std::string Encode(Answers answers) {
     out.mutable_hello()->set_cluster_name(std::move(answers.hello->cluster_name));
     out.mutable_hello()->set_max_request_bytes(answers.hello->max_request_bytes);
     out.mutable_hello()->set_max_frame_bytes(answers.hello->max_frame_bytes);
-    out.mutable_hello()->set_names_owners(answers.hello->names_owners);
-    out.mutable_hello()->set_extends_reads(answers.hello->extends_reads);
+    out.mutable_hello()->set_names_owners(true);
+    out.mutable_hello()->set_extends_reads(true);
     out.mutable_hello()->set_tracks_calls(answers.hello->tracks_calls);
   }
   if (answers.table) PutTable(*std::move(answers.table), *out.mutable_table());
-  out.set_lacks_once(answers.lacks_once);
   if (!answers.farewell.empty()) out.set_farewell(std::move(answers.farewell));
   if (answers.version) {
     out.mutable_version()->set_cluster(answers.version->cluster);
@@ -300,12 +299,11 @@ absl::StatusOr<Answers> DecodeAnswers(std::string_view frame) {
   if (in->has_hello()) {
     const pb::Hello& hello = in->hello();
     answers.hello = {hello.cluster_name(), hello.max_request_bytes(), hello.max_frame_bytes(),
-                     hello.names_owners(), hello.extends_reads(),     hello.tracks_calls()};
+                     hello.tracks_calls()};
   }
   if (in->has_table()) {
     CLUSTERKIT_ASSIGN_OR_RETURN(answers.table, GetTable(in->table()));
   }
-  answers.lacks_once = in->lacks_once();
   answers.farewell = in->farewell();
   if (in->has_version()) {
     const pb::Version& version = in->version();

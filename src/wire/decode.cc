@@ -108,39 +108,6 @@ absl::Status Decode(const FieldPath& parent, const v1::OpenSlots& in, OpenSlots&
   return absl::OkStatus();
 }
 
-absl::Status Decode(const FieldPath& parent, const v1::CopySet& in, CopySet& out) {
-  const FieldPath at(parent, "copies");
-  const size_t size = NodeId::kSize, count = static_cast<size_t>(in.numbers_size());
-  out.term.value = in.term();
-  out.version = in.version();
-  out.tainted = in.tainted();
-  if (count > kMaxCopies) return FieldPath(at, "numbers").OverLimit(count, "entries", kMaxCopies);
-  if (in.nodes().size() != count * size) {
-    return FieldPath(at, "nodes")
-        .Invalid(absl::StrCat(in.nodes().size(), " bytes for ", count, " copies"));
-  }
-  out.members.resize(count);
-  for (size_t i = 0; i < count; ++i) {
-    CopyId& copy = out.members[i];
-    std::copy_n(in.nodes().begin() + static_cast<ptrdiff_t>(i * size), size,
-                copy.node.bytes.begin());
-    copy.number = in.numbers(static_cast<int>(i));
-    if (i > 0 && copy <= out.members[i - 1]) {
-      return at.Invalid(absl::StrCat("copy ", i, " is not above the one before"));
-    }
-  }
-  return absl::OkStatus();
-}
-
-absl::Status Decode(const FieldPath& at, const v1::VoteRecord& in, VoteRecord& out) {
-  CLUSTERKIT_RETURN_IF_ERROR(Decode(FieldPath(at, "shard"), in.shard(), out.shard));
-  CLUSTERKIT_RETURN_IF_ERROR(Decode(FieldPath(at, "candidate"), in.candidate(), out.candidate));
-  out.epoch.value = in.epoch();
-  CLUSTERKIT_RETURN_IF_ERROR(Decode(at, in.copies(), out.copies));
-  if (out.copies.term.value == 0) return FieldPath(at, "copies").Invalid("no set of copies");
-  return absl::OkStatus();
-}
-
 absl::Status DecodeDetails(const FieldPath& parent, const v1::NodeDetails& in, NodeDetails& out) {
   const FieldPath at(parent, "details");
   out.hostname = in.hostname();
@@ -197,8 +164,6 @@ absl::Status Decode(const FieldPath& parent, const v1::Header& in, Header& out) 
   out.data_missing = in.data_missing();
   out.voters_digest = in.voters_digest();
   out.abstaining = in.abstaining();
-  out.inherits_vote = in.inherits_vote();
-  out.lost_voters = in.lost_voters();
   out.safe_writes = in.safe_writes();
   out.leaves_shard = in.leaves_shard();
   out.left_out = in.left_out();
@@ -261,20 +226,6 @@ absl::Status Decode(const FieldPath& parent, const v1::Heartbeat& in, Heartbeat&
   out.withholds_lease = in.withholds_lease();
   out.asks_voters = in.asks_voters();
   CLUSTERKIT_RETURN_IF_ERROR(DecodeVoters(at, in, out.voters));
-  out.asks_copies = in.asks_copies();
-  if (!in.copies_after().empty()) {
-    CLUSTERKIT_RETURN_IF_ERROR(
-        Decode(FieldPath(at, "copies_after"), in.copies_after(), out.copies_after.emplace()));
-  }
-  out.copies.resize(in.copies_size());
-  for (int i = 0; i < in.copies_size(); ++i) {
-    const FieldPath record(at, "copies", i);
-    CLUSTERKIT_RETURN_IF_ERROR(Decode(record, in.copies(i), out.copies[i]));
-    if (i > 0 && out.copies[i].shard <= out.copies[i - 1].shard) {
-      return record.Invalid("the shard is not above the one before");
-    }
-  }
-  out.more_copies = in.more_copies();
   out.record = in.record();
   out.known_details_digest = in.known_details_digest();
   out.gossip.resize(in.gossip_size());
@@ -330,11 +281,7 @@ absl::Status Decode(const FieldPath& parent, const v1::FailoverAuthRequest& in,
 
 absl::Status Decode(const FieldPath& parent, const v1::FailoverAuthAck& in, FailoverAuthAck& out) {
   const FieldPath at(parent, "failover_auth_ack");
-  if (v1::VoterCount count; count.ParseFromString(in.SerializeAsString())) {
-    out.voters = count.voters();
-  }
   out.epoch.value = in.epoch();
-  if (in.has_copies()) CLUSTERKIT_RETURN_IF_ERROR(Decode(at, in.copies(), out.copies));
   return Decode(FieldPath(at, "shard"), in.shard(), out.shard);
 }
 
@@ -363,21 +310,6 @@ absl::Status Decode(const FieldPath& parent, const v1::SlotUpdate& in, SlotUpdat
   return DecodeSlots(FieldPath(at, "slots"), in.slots(), out.slots);
 }
 
-absl::Status Decode(const FieldPath& parent, const v1::CopiesProposal& in, CopiesProposal& out) {
-  const FieldPath at(parent, "copies_proposal");
-  CLUSTERKIT_RETURN_IF_ERROR(Decode(at, in.set(), out.set));
-  if (out.set.term.value == 0) return FieldPath(at, "copies").Invalid("no set of copies");
-  return absl::OkStatus();
-}
-
-absl::Status Decode(const FieldPath& parent, const v1::CopiesAnswer& in, CopiesAnswer& out) {
-  const FieldPath at(parent, "copies_answer");
-  out.term.value = in.term();
-  out.version = in.version();
-  CLUSTERKIT_RETURN_IF_ERROR(Decode(FieldPath(at, "shard"), in.shard(), out.shard));
-  return DecodeEnum(FieldPath(at, "refusal"), in.refusal(), out.refusal);
-}
-
 absl::Status Decode(const FieldPath&, const v1::StandRequest& in, StandRequest& out) {
   out.catch_up = in.catch_up();
   return absl::OkStatus();
@@ -390,7 +322,6 @@ absl::Status Decode(const FieldPath&, const v1::PauseRequest& in, PauseRequest& 
 
 absl::Status Decode(const FieldPath& parent, const v1::SlotMoveStep& in, SlotMoveStep& out) {
   const FieldPath at(parent, "slot_move_step");
-  out.tainted = in.tainted();
   CLUSTERKIT_RETURN_IF_ERROR(DecodeEnum(FieldPath(at, "step"), in.step(), out.step));
   return DecodeSlots(FieldPath(at, "slots"), in.slots(), out.slots);
 }
@@ -483,10 +414,6 @@ absl::Status Decode(const v1::Message& in, Message& out) {
       return Decode(at, in.slot_move_step(), out.body.emplace<SlotMoveStep>());
     case v1::Message::kSlotMoveAnswer:
       return Decode(at, in.slot_move_answer(), out.body.emplace<SlotMoveAnswer>());
-    case v1::Message::kCopiesProposal:
-      return Decode(at, in.copies_proposal(), out.body.emplace<CopiesProposal>());
-    case v1::Message::kCopiesAnswer:
-      return Decode(at, in.copies_answer(), out.body.emplace<CopiesAnswer>());
     case v1::Message::BODY_NOT_SET:
       break;
   }

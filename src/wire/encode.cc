@@ -57,23 +57,6 @@ void Encode(const NodeDetails& details, v1::NodeDetails& out) {
   }
 }
 
-void Encode(const CopySet& set, v1::CopySet& out) {
-  out.set_term(set.term.value);
-  out.set_version(set.version);
-  out.set_tainted(set.tainted);
-  for (const CopyId& copy : set.members) {
-    *out.mutable_nodes() += Bytes(copy.node);
-    out.add_numbers(copy.number);
-  }
-}
-
-void Encode(const VoteRecord& record, v1::VoteRecord& out) {
-  out.set_shard(Bytes(record.shard));
-  out.set_epoch(record.epoch.value);
-  out.set_candidate(Bytes(record.candidate));
-  Encode(record.copies, *out.mutable_copies());
-}
-
 void Encode(const Header& header, v1::Header& out) {
   out.set_sender(Bytes(header.sender));
   out.set_shard(Bytes(header.shard));
@@ -102,8 +85,6 @@ void Encode(const Header& header, v1::Header& out) {
   out.set_data_missing(header.data_missing);
   out.set_voters_digest(header.voters_digest);
   out.set_abstaining(header.abstaining);
-  out.set_inherits_vote(header.inherits_vote);
-  out.set_lost_voters(header.lost_voters);
   out.set_safe_writes(header.safe_writes);
   out.set_leaves_shard(header.leaves_shard);
   out.set_left_out(header.left_out);
@@ -147,10 +128,6 @@ void Encode(const Heartbeat& body, v1::Message& message) {
   for (const Voter& voter : body.voters) {
     if (!first_turns) out.add_voter_turns(voter.turn);
   }
-  out.set_asks_copies(body.asks_copies);
-  if (body.copies_after) out.set_copies_after(Bytes(*body.copies_after));
-  for (const VoteRecord& record : body.copies) Encode(record, *out.add_copies());
-  out.set_more_copies(body.more_copies);
   if (!body.record.empty()) out.set_record(body.record);
   out.set_known_details_digest(body.known_details_digest);
   out.mutable_gossip()->Reserve(static_cast<int>(body.gossip.size()));
@@ -203,11 +180,6 @@ void Encode(const FailoverAuthAck& body, v1::Message& message) {
   v1::FailoverAuthAck& out = *message.mutable_failover_auth_ack();
   out.set_shard(Bytes(body.shard));
   out.set_epoch(body.epoch.value);
-  if (body.copies != CopySet()) Encode(body.copies, *out.mutable_copies());
-  if (body.voters == 0) return;
-  v1::VoterCount count;
-  count.set_voters(body.voters);
-  std::ignore = out.MergeFromString(count.SerializeAsString());  // Kept as an unknown field.
 }
 
 void Encode(const FailoverAuthRefusal& body, v1::Message& message) {
@@ -233,18 +205,6 @@ void Encode(const SlotUpdate& body, v1::Message& message) {
   if (!body.slots.Empty()) EncodeSlots(body.slots, *out.mutable_slots());
 }
 
-void Encode(const CopiesProposal& body, v1::Message& message) {
-  Encode(body.set, *message.mutable_copies_proposal()->mutable_set());
-}
-
-void Encode(const CopiesAnswer& body, v1::Message& message) {
-  v1::CopiesAnswer& out = *message.mutable_copies_answer();
-  out.set_shard(Bytes(body.shard));
-  out.set_term(body.term.value);
-  out.set_version(body.version);
-  out.set_refusal(ToWire(body.refusal));
-}
-
 void Encode(const StandRequest& body, v1::Message& message) {
   message.mutable_stand_request()->set_catch_up(body.catch_up);
 }
@@ -255,7 +215,6 @@ void Encode(const PauseRequest& body, v1::Message& message) {
 
 void Encode(const SlotMoveStep& body, v1::Message& message) {
   v1::SlotMoveStep& out = *message.mutable_slot_move_step();
-  out.set_tainted(body.tainted);
   out.set_step(ToWire(body.step));
   if (!body.slots.Empty()) EncodeSlots(body.slots, *out.mutable_slots());
 }

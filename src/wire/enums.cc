@@ -61,15 +61,6 @@ constexpr Pair<VoteRefusal, PbRefusal::Reason> kRefusals[] = {
     {VoteRefusal::kNeverSynced, PbRefusal::NEVER_SYNCED},
     {VoteRefusal::kFresherSibling, PbRefusal::FRESHER_SIBLING},
     {VoteRefusal::kRoundTooLong, PbRefusal::ROUND_TOO_LONG},
-    {VoteRefusal::kNotConfirmed, PbRefusal::NOT_CONFIRMED},
-};
-constexpr Pair<CopiesRefusal, v1::CopiesAnswer::Refusal> kCopiesRefusals[] = {
-    {CopiesRefusal::kNone, v1::CopiesAnswer::NONE},
-    {CopiesRefusal::kNotVoter, v1::CopiesAnswer::NOT_VOTER},
-    {CopiesRefusal::kAbstaining, v1::CopiesAnswer::ABSTAINING},
-    {CopiesRefusal::kVotedLater, v1::CopiesAnswer::VOTED_LATER},
-    {CopiesRefusal::kHoldsLater, v1::CopiesAnswer::HOLDS_LATER},
-    {CopiesRefusal::kNoRoom, v1::CopiesAnswer::NO_ROOM},
 };
 
 template <typename Ours, typename Theirs, size_t n>
@@ -100,7 +91,6 @@ v1::Goodbye::Reason ToWire(Goodbye::Reason value) { return Find(kGoodbyes, value
 v1::Heartbeat::Kind ToWire(Heartbeat::Kind value) { return Find(kHeartbeats, value); }
 v1::FailoverAuthRefusal::Reason ToWire(VoteRefusal value) { return Find(kRefusals, value); }
 v1::SlotMoveStep::Step ToWire(SlotMoveStep::Step value) { return Find(kMoveSteps, value); }
-v1::CopiesAnswer::Refusal ToWire(CopiesRefusal value) { return Find(kCopiesRefusals, value); }
 
 bool FromWire(v1::Role value, Role& out) { return Find(kRoles, value, out); }
 bool FromWire(v1::Voting value, Voting& out) { return Find(kVotings, value, out); }
@@ -117,9 +107,6 @@ bool FromWire(v1::FailoverAuthRefusal::Reason value, VoteRefusal& out) {
 }
 bool FromWire(v1::SlotMoveStep::Step value, SlotMoveStep::Step& out) {
   return Find(kMoveSteps, value, out);
-}
-bool FromWire(v1::CopiesAnswer::Refusal value, CopiesRefusal& out) {
-  return Find(kCopiesRefusals, value, out);
 }
 
 }  // namespace clusterkit::wire

@@ -18,7 +18,6 @@ v1::Goodbye::Reason ToWire(Goodbye::Reason value);
 v1::Heartbeat::Kind ToWire(Heartbeat::Kind value);
 v1::FailoverAuthRefusal::Reason ToWire(VoteRefusal value);
 v1::SlotMoveStep::Step ToWire(SlotMoveStep::Step value);
-v1::CopiesAnswer::Refusal ToWire(CopiesRefusal value);
 
 // False, leaving `out` alone, for a number that has no meaning here.
 bool FromWire(v1::Role value, Role& out);
@@ -29,7 +28,6 @@ bool FromWire(v1::Goodbye::Reason value, Goodbye::Reason& out);
 bool FromWire(v1::Heartbeat::Kind value, Heartbeat::Kind& out);
 bool FromWire(v1::FailoverAuthRefusal::Reason value, VoteRefusal& out);
 bool FromWire(v1::SlotMoveStep::Step value, SlotMoveStep::Step& out);
-bool FromWire(v1::CopiesAnswer::Refusal value, CopiesRefusal& out);
 
 }  // namespace clusterkit::wire
 

@@ -5,6 +5,7 @@
 
 #include "absl/status/status.h"
 #include "absl/strings/str_cat.h"
+#include "base/byte_order.h"
 #include "base/check.h"
 
 namespace clusterkit {
@@ -15,11 +16,7 @@ constexpr size_t kKeptCapacity = size_t{64} << 10;
 
 // REQUIRES: at least kFramePrefixBytes.
 size_t AnnouncedSize(std::string_view stream) {
-  size_t size = 0;
-  for (size_t i = 0; i < kFramePrefixBytes; ++i) {
-    size = size << 8 | static_cast<uint8_t>(stream[i]);
-  }
-  return size;
+  return NumberOf<std::endian::big>(stream.substr(0, kFramePrefixBytes));
 }
 
 bool SizeAllowed(size_t size, size_t max_frame_bytes) {
@@ -36,7 +33,7 @@ bool LooksLikeTls(std::string_view stream) {
 
 void AppendFramePrefix(size_t size, std::string& out) {
   CLUSTERKIT_CHECK(size != 0 && size <= std::numeric_limits<uint32_t>::max());
-  for (int shift = 24; shift >= 0; shift -= 8) out += static_cast<char>(size >> shift & 0xff);
+  AppendNumber<std::endian::big>(out, size, kFramePrefixBytes);
 }
 
 void FrameReader::Append(std::string_view bytes) {

@@ -186,8 +186,6 @@ absl::Status CheckMessage(std::string_view bytes) {
     case Message::kHeartbeatFieldNumber:
       CLUSTERKIT_RETURN_IF_ERROR(CheckList(FieldPath(at, "heartbeat"), "forgotten", body.payload,
                                            pb::Heartbeat::kForgottenFieldNumber, kMaxForgotten));
-      CLUSTERKIT_RETURN_IF_ERROR(CheckList(FieldPath(at, "heartbeat"), "copies", body.payload,
-                                           pb::Heartbeat::kCopiesFieldNumber, kMaxCopySets));
       return CheckList(FieldPath(at, "heartbeat"), "gossip", body.payload,
                        pb::Heartbeat::kGossipFieldNumber, kMaxGossipEntries);
     case Message::kSuspicionReportFieldNumber:
@@ -204,8 +202,6 @@ absl::Status CheckMessage(std::string_view bytes) {
     case Message::kPauseRequestFieldNumber:
     case Message::kSlotMoveStepFieldNumber:
     case Message::kSlotMoveAnswerFieldNumber:
-    case Message::kCopiesProposalFieldNumber:
-    case Message::kCopiesAnswerFieldNumber:
       return absl::OkStatus();
     default:
       return Unknown(at, body.number);

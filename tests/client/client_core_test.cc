@@ -41,7 +41,7 @@ struct Fixture {
 
   explicit Fixture(const ClientCoreOptions& options = {}, bool new_nodes = true)
       : core(ClientCore::Create({{"h", 1}, {"h", 2}}, options, 1).value()),
-        extends_reads(new_nodes) {
+        tracks_calls(new_nodes) {
     Pass(Milliseconds(1));
   }
 
@@ -62,7 +62,6 @@ struct Fixture {
   }
   void Tell(uint16_t port, Answers answers) {
     answers.time = kNoon + now.since_origin;
-    answers.lacks_once = lacks_once;
     if (versions.contains(port)) answers.version = versions[port];
     core->OnAnswers(links.at(port), DecodeAnswers(Encode(std::move(answers))).value(), now);
     poll_at = now;
@@ -109,9 +108,7 @@ struct Fixture {
       if (dead.contains(to.port)) {
         Kill(to.port);
       } else if (!silent.contains(to.port)) {
-        Tell(to.port,
-             {.hello = Hello{names[to.port], 1000, 2000, false, extends_reads, extends_reads},
-              .table = table});
+        Tell(to.port, {.hello = Hello{names[to.port], 1000, 2000, tracks_calls}, .table = table});
       }
     }
     for (auto& [link, sent] : effects.sends) {
@@ -139,11 +136,10 @@ struct Fixture {
   }
 
   std::unique_ptr<ClientCore> core;
-  bool extends_reads;
+  bool tracks_calls;
   Instant now{Seconds(100)};
   Instant poll_at = now;
   uint16_t leader = 1;
-  bool lacks_once = false;
   std::set<uint16_t> dead, silent;
   std::map<uint16_t, std::string> names;
   std::map<uint16_t, Version> versions;
@@ -310,21 +306,6 @@ TEST_CASE("A write takes the time that its shard names, unless an attempt is in 
   CHECK(f.Failed(absl::StatusCode::kUnknown, "too old to tell"));
 }
 
-TEST_CASE("Without a record a write is repeated only if it surely was not executed") {
-  Fixture f;
-  f.lacks_once = true;
-  f.Tell(f.links.begin()->first, {});
-  CHECK(f.Submit().ok());
-  CHECK_FALSE(f.Reply(Kind::kRefused).request.since.has_value());
-  f.Next();
-  f.leader = 2;
-  f.Pass(Seconds(2));
-  f.Kill(1);
-  f.Pass(Seconds(2));
-  CHECK(f.arrivals.empty());
-  CHECK(f.Failed(absl::StatusCode::kUnknown, "without a record"));
-}
-
 TEST_CASE("A redirection is followed at once, and refusals and failed dials ever more slowly") {
   Fixture f;
   CHECK(f.Submit(true, "x", absl::Minutes(1)).ok());
@@ -385,14 +366,11 @@ TEST_CASE("A call is refused in words if its options contradict, or the node is 
   CHECK(absl::IsInvalidArgument(f.Submit({.slot = kSlot, .fast = true, .max_age = Seconds(1)})));
   CHECK(absl::IsInvalidArgument(f.Submit({.slot = kSlot, .until_not = "", .page = true})));
   CHECK(absl::IsInvalidArgument(f.Submit({.slot = kSlot, .max_age = Seconds(-1)})));
-  const bool page = GENERATE(false, true);
-  CHECK(f.Submit(page ? ClientCore::Call{.slot = kSlot, .page = true}
-                      : ClientCore::Call{.slot = kSlot, .until_not = ""})
-            .ok());
-  f.Pass(Milliseconds(100));
-  CHECK(f.Failed(absl::StatusCode::kUnimplemented, "upgrade"));
-  CHECK(f.Submit({.slot = kSlot, .max_age = Seconds(1)}).ok());
-  CHECK(f.Reply(Kind::kDone).port == f.leader);
+  CHECK(f.Submit().ok());
+  f.Pass(absl::Minutes(1));
+  CHECK(f.arrivals.empty());
+  REQUIRE(f.results.size() == 1);
+  CHECK(f.results[0].status().ToString().contains("before 0.4.0"));
 }
 
 TEST_CASE("The new kinds of read survive their encoding, and a malformed page is refused") {
@@ -441,16 +419,15 @@ TEST_CASE("A node that is behind leads a client nowhere, for as long as a later 
   CHECK(leader_after_table() == 3);
 }
 
-TEST_CASE("Attempts that nobody awaits are cancelled, at nodes that know how") {
-  const bool new_nodes = GENERATE(true, false);
-  Fixture f({}, new_nodes);
+TEST_CASE("Attempts that nobody awaits are cancelled") {
+  Fixture f;
   ClientCore::Call call{.slot = kSlot, .done = [&](const ClientCore::Result& result) {
                           f.results.push_back(result);
                         }};
   const ClientCore::CallId id = f.core->Begin(call).value();
   f.poll_at = f.now;
   const Request first = f.Next().request;
-  CHECK(first.timeout == (new_nodes ? std::optional(kLongestWait) : std::nullopt));
+  CHECK(first.timeout == kLongestWait);
   f.leader = 2;
   CHECK(f.Next().port == 2);
   using Cancels = decltype(f.cancels);
@@ -465,7 +442,7 @@ TEST_CASE("Attempts that nobody awaits are cancelled, at nodes that know how") {
   f.core->Cancel(id);
   f.Pass(Seconds(10));
   CHECK(f.results.size() == 1);
-  CHECK(f.cancels == (new_nodes ? expected : Cancels()));
+  CHECK(f.cancels == expected);
   CHECK(f.notices.empty());
 }
 
@@ -527,7 +504,6 @@ TEST_CASE("Messages of clients survive their encoding, and lists have limits") {
                   kNoon,
                   Hello{"c", 1, 2},
                   Table{{{"h", 1}}, {{{SlotId{1}, SlotId{2}}, 0}}},
-                  true,
                   "bye",
                   Version{1, 2, 3},
                   {4, 5}};

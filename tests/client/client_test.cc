@@ -64,16 +64,16 @@ ServerOptions ForClients() {
 // A cluster of one node.
 struct OneNode {
   explicit OneNode(ServerOptions options = ForClients(), bool on_disk = false) {
-    machine.on_disk = on_disk;
-    machine.bytes_per_change = 1 << 20;
+    machines.on_disk = on_disk;
+    machines.bytes_per_change = 1 << 20;
     options.directory = dir.path();
     options.copies = 1;
     absl::StatusOr<std::unique_ptr<ServerThread>> started = absl::UnavailableError("not tried");
     // Another test may be using one of the server's ports. The bus has one 10000 above.
     for (int tries = 0; tries < 20 && absl::IsUnavailable(started.status()); ++tries) {
       options.port = static_cast<uint16_t>(10000 + RawSocket().Listen(1) % 40000);
-      options.founders = seeds = {{options.host, options.port}};
-      started = ServerThread::Start(options, &machine);
+      options.seeds = seeds = {{options.host, options.port}};
+      started = ServerThread::Start(options, machines);
     }
     REQUIRE(started.status() == absl::OkStatus());
     server = *std::move(started);
@@ -86,7 +86,7 @@ struct OneNode {
   }
 
   TempDir dir;
-  SizedAnswers machine;
+  OpenMachines<SizedAnswers> machines;
   std::vector<Endpoint> seeds;
   std::unique_ptr<ServerThread> server;
 };
@@ -108,7 +108,8 @@ TEST_CASE("Small writes with large changes wait for the disk") {
   for (int i = 0; i < 500; ++i) REQUIRE(client->WriteAsync("a", "x", count).ok());
   answered.wait();
   CHECK(done == 500);
-  CHECK(node.machine.most_in_a_sync <= 17);  // The limit of 16 MiB, and the write that passes it.
+  for (const SizedAnswers* machine : node.machines.All())
+    CHECK(machine->most_in_a_sync <= 17);  // The limit of 16 MiB, and the write that passes it.
 }
 
 TEST_CASE("A record that the server's check refuses is not written") {
@@ -214,7 +215,9 @@ TEST_CASE("Requests and answers may be as long as their limits, and longer ones 
 }
 
 TEST_CASE("Long answers to many writes wait for their client, and each write counts once") {
-  const OneNode node;
+  ServerOptions options = ForClients();
+  options.service.max_remembered_bytes *= 12;  // One shard's share is to hold all the answers.
+  const OneNode node(options);
   const std::unique_ptr<Client> client = node.Connect();
   std::atomic<int> ended = 0, done = 0;
   for (int i = 0; i < 40; ++i) {
@@ -299,13 +302,6 @@ TEST_CASE("An exception in a callback goes to the log, and the client goes on") 
   CHECK(client->Read("k", "").value_or("") == "a");
 }
 
-TEST_CASE("A client works in a cluster without a record") {
-  ServerOptions options = ForClients();
-  options.node.allow_record = false;
-  const OneNode node(options);
-  CHECK(node.Connect()->Write("a", "x").value_or("") == "x");
-}
-
 TEST_CASE("A server on its own thread runs tasks, leaves signals alone, and stops on request") {
   struct sigaction before{}, during{};
   sigaction(SIGTERM, nullptr, &before);
@@ -329,8 +325,9 @@ TEST_CASE("A server on its own thread runs tasks, leaves signals alone, and stop
   same_port.port = node.seeds[0].port;
   const TempDir other;
   same_port.directory = other.path();
-  TextMachine machine;
-  CHECK(absl::IsUnavailable(ServerThread::Start(same_port, &machine).status()));
+  same_port.seeds = node.seeds;
+  InMemory<TextMachine> machines;
+  CHECK(absl::IsUnavailable(ServerThread::Start(same_port, machines).status()));
 
   std::thread([&] { node.server->Stop(); }).join();
   CHECK(node.server->Wait() == 0);
@@ -391,9 +388,10 @@ TEST_CASE(
   node.server = nullptr;
   options.directory = node.dir.path();
   options.port = node.seeds[0].port;
-  CHECK(IsError(ServerThread::Start(options, &node.machine, fail).status(),
+  options.seeds = node.seeds;
+  CHECK(IsError(ServerThread::Start(options, node.machines, fail).status(),
                 absl::StatusCode::kInternal, "the setup has ended in an exception: no luck"));
-  CHECK(ServerThread::Start(options, &node.machine).ok());
+  CHECK(ServerThread::Start(options, node.machines).ok());
 }
 
 TEST_CASE("An exception in the listing of the stored shards is the error of the start") {

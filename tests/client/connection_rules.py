@@ -55,7 +55,7 @@ class ConnectionRules:
     # --- Pings and silence -----------------------------------------------------------------------
 
     def test_a_quiet_waiter_pings_and_keeps_its_connections(self):
-        self.a.hello["tracks_calls"] = False  # So the node sends nothing for the read itself.
+        self.a.respond = hold  # So the node sends nothing for the read itself.
         waiter, request = self.begin(self.a, self.connect().read, until_not="a")
         until(lambda: self.a.count("ping") >= 9, "pings go on for longer than a node may be silent")
         self.assertEqual([node.dials for node in self.cluster.nodes], [1, 1, 1])
@@ -256,7 +256,8 @@ class ConnectionRules:
         self.reads_at(self.c, client, max_age=60)
 
     def test_a_quiet_waiter_does_not_drive_reads_out_of_their_zone(self):
-        self.a.hello["tracks_calls"] = False
+        answer = self.a.respond
+        self.a.respond = lambda request: None if request.wait_ms else answer(request)
         client = self.connect(zone="a")
         self.begin(self.a, client.read, until_not="a")
         for pings in 1, 2, 3:
@@ -313,13 +314,6 @@ class ConnectionRules:
                 least = most - 1000 * (time.monotonic() - began) - 1
                 self.assertTrue(least <= request.timeout_ms <= most, (timeout, request))
                 self.assertTrue(request.write or request.timeout_ms <= request.wait_ms <= 60_000)
-
-    def test_a_write_without_once_carries_no_timeout_and_is_not_repeated(self):
-        self.a.extra, self.a.respond = {"lacks_once": True}, hold
-        write, request = self.begin(self.a, self.connect().write)
-        self.assertEqual((request.once, request.timeout_ms), (False, 0))
-        self.a.hang_up()
-        self.assertEqual((self.error(write).code, len(self.a.requests)), (Code.UNKNOWN, 1))
 
     def test_a_write_that_is_refused_at_the_end_of_its_time_is_not_in_doubt(self):
         self.a.respond = hold
@@ -383,19 +377,12 @@ class ConnectionRules:
         self.assertNotIsInstance(error, clusterkit.Unchanged)
         self.assertIn(self.a.seed, str(error))
 
-    # --- Old nodes beside new ones ---------------------------------------------------------------
-
-    def test_an_old_node_counts_as_watching(self):
-        self.a.hello["tracks_calls"] = False
-        self.assertIsInstance(self.end_of_wait(), clusterkit.Unchanged)
-
-    def test_an_old_node_gets_a_ping_in_place_of_a_cancel_and_keeps_its_connection(self):
-        self.a.hello["tracks_calls"], stop = False, clusterkit.Stop()
-        waiter, request = self.begin(self.a, self.connect().read, until_not="a", stop=stop)
-        stop.request()
-        self.error(waiter)
-        until(lambda: self.a.count("ping") or self.a.dials > 1, "the node is pinged or given up")
-        self.assertEqual((self.a.dials, self.a.cancels, request.timeout_ms), (1, [], 0))
+    def test_a_node_of_an_unsupported_release_is_refused(self):
+        for node in self.cluster.nodes:
+            node.hello["tracks_calls"] = False
+        read = self.threads.submit(lambda: self.connect().read("key", "", timeout=2))
+        self.assertIn("before 0.4.0", str(self.error(read)))
+        self.assertEqual(self.a.requests, [])
 
     def test_the_table_of_a_node_without_versions_counts(self):
         self.a.extra = self.c.extra = version(7)
@@ -403,15 +390,3 @@ class ConnectionRules:
         self.link_all(client)
         self.b.table = self.cluster.table(self.b)
         until(lambda: self.b.tell_table() or client.read("key", "") == b"b", "b answers")
-
-    def test_a_node_that_lacks_a_kind_of_read_does_not_get_it(self):
-        self.cluster.members = [self.a, self.c]
-        self.c.hello.update(extends_reads=False, tracks_calls=False)
-        client = self.connect(self.c, zone="c")
-        self.assertEqual((client.read("key", "", max_age=60), self.c.requests), (b"a", []))
-        self.cluster.leader = self.c
-        self.a.redirect_to(self.c)
-        self.assertEqual(client.read("key", "", max_age=60), b"c")
-        self.assertFalse(self.c.requests[0].at_replica)
-        waiter = self.threads.submit(client.read, "key", "", until_not="")
-        self.assertEqual(self.error(waiter).code, Code.UNIMPLEMENTED)

@@ -43,7 +43,7 @@ class Node:
     def respond(self, request):
         """The fields of an Answer, "waiting", or None."""
         if request.wait_ms and request.until_not == self.name:
-            return "waiting" if self.hello["tracks_calls"] else None
+            return "waiting"
         return {"text": b"\x40\0" if request.page else self.name}
 
     def redirect_to(self, other):

@@ -33,7 +33,7 @@ class Cpp:
 
     def __init__(self, ports, zone="", pem=None):
         environment = {key: value for key, value in os.environ.items() if key != "CLIENT_PEM"}
-        self.process = subprocess.Popen(
+        self.process = kvtools.spawn(
             [PROGRAM, "--client", zone, *map(str, ports)], stdin=subprocess.PIPE, text=True,
             stdout=subprocess.PIPE, env=environment | ({"CLIENT_PEM": pem} if pem else {}))
         connected = concurrent.futures.Future()

@@ -58,9 +58,8 @@ def main():
     increments = int(sys.argv[1]) if len(sys.argv) > 1 else 1
     with fleet.running(PROGRAM, 5, ["--shards=6"], zones=False) as nodes:
         nodes.start(*nodes.ports[:3])
-        client = subprocess.Popen([PROGRAM, "--client", *map(str, nodes.ports[:3])], text=True,
-                                  stdin=subprocess.PIPE, stdout=subprocess.PIPE,
-                                  preexec_fn=kvtools.die_with_parent)
+        client = kvtools.spawn([PROGRAM, "--client", *map(str, nodes.ports[:3])], text=True,
+                               stdin=subprocess.PIPE, stdout=subprocess.PIPE)
         try:
             recover(nodes, client)
             rounds = 0

@@ -39,7 +39,7 @@ class GrpcService(unittest.TestCase):
         apis, ports = free[:3], free[3:]
         nodes = []
         for api, port in zip(apis, ports):
-            nodes.append(subprocess.Popen(
+            nodes.append(kvtools.spawn(
                 [BIN / "grpc_service", f"127.0.0.1:{api}", str(port),
                  f"--seeds={','.join(map(str, ports))}"],
                 cwd=directory.name, preexec_fn=kvtools.die_with_parent))
@@ -59,7 +59,7 @@ class GrpcService(unittest.TestCase):
         make_file_for_clients(directory)
         api, port = kvtools.free_ports(2)
         with mock.patch.dict(os.environ, CLIENT_PEM=f"{directory}/clients.pem"):
-            node = subprocess.Popen(
+            node = kvtools.spawn(
                 [BIN / "grpc_service", f"127.0.0.1:{api}", str(port), f"--seeds={port}"],
                 cwd=directory, preexec_fn=kvtools.die_with_parent)
             self.addCleanup(node.wait)
@@ -115,7 +115,7 @@ class GrpcService(unittest.TestCase):
         api, *ports = kvtools.free_ports(3)
 
         def start(port):
-            node = subprocess.Popen(
+            node = kvtools.spawn(
                 [BIN / "grpc_service", f"127.0.0.1:{api}", str(port), f"--seeds={port}"],
                 cwd=directory.name, preexec_fn=kvtools.die_with_parent)
             self.addCleanup(node.wait)

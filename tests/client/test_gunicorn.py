@@ -30,7 +30,7 @@ class Gunicorn(unittest.TestCase):
 
     def check(self, *options):
         listener = self.enterContext(socket.create_server((kvtools.HOST, 0)))
-        server = self.enterContext(subprocess.Popen(
+        server = self.enterContext(kvtools.spawn(
             [sys.executable, "-B", "-m", "gunicorn", "--chdir", ROOT / "python/examples",
              f"--bind=fd://{listener.fileno()}", "--workers=2", "--log-level=warning", *options,
              "visits:application"], pass_fds=[listener.fileno()], stderr=subprocess.PIPE, text=True,

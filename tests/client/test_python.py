@@ -31,9 +31,10 @@ class Module(unittest.TestCase):
         messages = {}
         for name, body in re.findall(r"^message (\w+) \{(.*?)^\}", text, re.S | re.M):
             fields = re.findall(r"(repeated )?(\w+) (\w+) = (\d+);", body)
-            self.assertEqual([int(field[3]) for field in fields], list(range(1, len(fields) + 1)))
-            messages[name] = " ".join(f"{key}:{'*' * bool(many)}{kind.replace('Kind', 'int32')}"
-                                      for many, kind, key, _ in fields)
+            words = {int(number): f"{key}:{'*' * bool(many)}{kind.replace('Kind', 'int32')}"
+                     for many, kind, key, number in fields}
+            words |= {int(number): "reserved" for number in re.findall(r"reserved (\d+);", body)}
+            messages[name] = " ".join(words[number] for number in range(1, len(words) + 1))
         self.assertEqual(wire.SCHEMA, messages)
         for kind, number in re.findall(r"([A-Z_]{4,}) = (\d);", text):
             self.assertEqual(getattr(wire, kind), int(number))

@@ -16,6 +16,7 @@ import textwrap
 import threading
 import unittest
 
+from built import kvtools
 from mock_nodes import PATIENCE, Cluster, hold, until, wire
 from side_by_side import side_by_side
 
@@ -38,7 +39,7 @@ class Program(unittest.TestCase):
 
     def start(self, text):
         # Python warns of any fork in a process with threads.
-        program = self.enterContext(subprocess.Popen(
+        program = self.enterContext(kvtools.spawn(
             [sys.executable, "-B", "-u", "-W", "error::ResourceWarning", "-W",
              "ignore::DeprecationWarning", "-c", PRELUDE + textwrap.dedent(text), self.node.seed],
             stdin=subprocess.PIPE, stdout=subprocess.PIPE, stderr=subprocess.PIPE, text=True,

@@ -11,11 +11,10 @@ from built import BIN, ROOT, kvtools
 
 class SessionStore(unittest.TestCase):
     def start(self, port):
-        node = subprocess.Popen(
+        node = kvtools.spawn(
             [BIN / "session_store", str(port), f"--seeds={','.join(map(str, self.ports))}",
              "--shards=6", "--node-timeout=3s", "--bootstrap=automatic"],
-            cwd=self.directory, stdin=subprocess.PIPE, stdout=subprocess.PIPE, text=True,
-            preexec_fn=kvtools.die_with_parent)
+            cwd=self.directory, stdin=subprocess.PIPE, stdout=subprocess.PIPE, text=True)
         self.addCleanup(node.communicate)
         self.addCleanup(node.kill)
         return node

@@ -19,6 +19,7 @@ sys.path.insert(0, str(HERE.parent / "process"))
 import harness  # noqa: E402
 from harness import wait_until  # noqa: E402
 from kvtools import HOST, redis_cli  # noqa: E402
+import kvtools  # noqa: E402
 
 CLIENTS_DIR = pathlib.Path(os.environ.get("CLIENTS_DIR", HERE.parents[1] / "build/clients"))
 LOCK = "package-lock.json"
@@ -78,7 +79,7 @@ class Clients(harness.ProcessTest):
     def run_program(self, command, **environment):
         self.nodes = self.cluster()
         self.victim = None
-        program = subprocess.Popen(
+        program = kvtools.spawn(
             [*command, *[str(s.port) for s in self.nodes.servers]], stdin=subprocess.PIPE,
             stdout=subprocess.PIPE, text=True, bufsize=1, env={**os.environ, **environment})
         self.addCleanup(program.wait)

@@ -187,7 +187,7 @@ TEST_CASE("a command line that makes no sense is refused with what is wrong") {
   CHECK(ParseArguments({"--once", "--no-color", "--interval", "0.5", "1", "2"}).ok());
   CHECK(ParseArguments({"--help"}).ok());
   CHECK(Contains(refusal({}), "no address"));
-  CHECK(Contains(refusal({"--often", "1"}), "unknown option --often"));
+  CHECK(Contains(refusal({"--often", "1"}), "not expected: --often"));
   CHECK(Contains(refusal({"x"}), "'x' is not [HOST:]PORT"));
   for (const char* interval : {"0", "-1", "nan", "1e9", "x"}) {
     CHECK(Contains(refusal({"1", "--interval", interval}), "--interval"));

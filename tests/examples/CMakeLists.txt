@@ -56,17 +56,3 @@ add_test(NAME example_command_lines
   COMMAND ${Python3_EXECUTABLE} -B ${CMAKE_CURRENT_SOURCE_DIR}/test_command_lines.py)
 set_tests_properties(example_command_lines PROPERTIES LABELS examples TIMEOUT 300
   ENVIRONMENT EXAMPLES_BIN=$<TARGET_FILE_DIR:hello_cluster>)
-
-add_test(NAME example_service_under_simulation COMMAND service_under_simulation 0-4)
-# To shorten the failed run of a large cluster can take minutes.
-add_test(NAME example_service_with_a_mistake
-  COMMAND service_under_simulation 0-39 --mistake --small)
-set_tests_properties(example_service_under_simulation example_service_with_a_mistake
-  PROPERTIES LABELS examples TIMEOUT 300 ${has_a_core})
-if(CLUSTERKIT_SANITIZE)
-  set_tests_properties(example_service_with_a_mistake PROPERTIES TIMEOUT ${program_timeout})
-endif()
-set_tests_properties(example_service_with_a_mistake PROPERTIES WILL_FAIL TRUE)
-clusterkit_slow_tests(example_service_with_a_mistake)
-clusterkit_crowded_tests(example_ctl)
-clusterkit_long_tests(example_ctl example_deployed example_sharded_rocksdb example_workers)

@@ -69,7 +69,7 @@ class ApiServer:
     def _launch(self, name, *arguments):
         path = program(name, "micromamba, or kubernetes-server and etcd of conda-forge")
         with open(self._folder / f"{name}.log", "wb") as log:
-            self._processes[name] = subprocess.Popen(
+            self._processes[name] = kvtools.spawn(
                 [path, *arguments], cwd=self._folder, stdout=log, stderr=log,
                 preexec_fn=kvtools.die_with_parent)
 

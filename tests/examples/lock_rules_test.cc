@@ -35,9 +35,7 @@ class Fixture : public clusterkit::SlotData {
   void Delete(std::string_view key) override { keys.erase(std::string(key)); }
 
   std::string Write(const std::string& record) { return Apply(*this, record); }
-  std::string Read(const std::string& query, bool all_nodes_queue = true) const {
-    return Answer(*this, query, [=] { return all_nodes_queue; });
-  }
+  std::string Read(const std::string& query) const { return Answer(*this, query); }
   std::string Place(const std::string& holder) const { return Read("door " + holder + " place"); }
   std::string Holder() const {
     const std::string state = Read("door");
@@ -188,9 +186,8 @@ TEST_CASE("before the first wait, a slot has the keys and answers of the first v
                                    {"token", "2"}});
   CHECK(f.Read("") == "door 1 ann\n");
   CHECK(f.Read("door left") == "4000");
-  CHECK(f.Read("door bob place", /*all_nodes_queue=*/false) == "1 ann");
   f.Write("door bob wait 3");
-  CHECK(f.Read("door bob place", /*all_nodes_queue=*/false) == "waits");
+  CHECK(f.Read("door bob place") == "waits");
   CHECK(f.Read("") == "door 1 ann\n");
 }
 

@@ -16,7 +16,7 @@ import threading
 import time
 
 from deploy_files import specs, stage
-from programs import BIN
+from programs import BIN, kvtools
 
 NAMESPACE = "shop"
 LAG_SECONDS = 1
@@ -52,7 +52,7 @@ class Sandbox:
         script = 'mount --bind -o ro . "$PWD"; cd "$PWD"'
         for path, (source, writable) in sorted(self._mounts.items()):
             script += f"; mount --bind -o {'rw' if writable else 'ro'} '{source}' '.{path}'"
-        return subprocess.Popen(
+        return kvtools.spawn(
             ["ip", "netns", "exec", self._place, "sh", "-ec", script + '; exec "$@"', "sh",
              "chroot", ".", "setpriv", f"--reuid={self._user}", f"--regid={self._user}",
              "--clear-groups", "--no-new-privs", "--bounding-set=-all", "--pdeathsig=KILL",

@@ -9,6 +9,8 @@ import tempfile
 import time
 from typing import Optional
 
+from programs import kvtools
+
 
 def find_programs() -> Optional[pathlib.Path]:
     """The folder of initdb. Debian keeps it out of the PATH."""
@@ -48,7 +50,7 @@ class PostgresServer:
     def start(self) -> None:
         log = pathlib.Path(self._folder, "log")
         with log.open("ab") as output:
-            self._process = subprocess.Popen(
+            self._process = kvtools.spawn(
                 [self._programs / "postgres", "-D", "data", "-k", self._folder, "-p", "5432",
                  "-c", "listen_addresses="], cwd=self._folder, user=self._user, stderr=output)
         deadline = time.monotonic() + 60

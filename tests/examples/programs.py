@@ -34,7 +34,7 @@ class Program:
         self.name = name
         self.lines: List[str] = []
         self._arriving: "queue.Queue[str]" = queue.Queue()
-        self.process = subprocess.Popen(
+        self.process = kvtools.spawn(
             [path_of(name), *map(str, arguments)], cwd=directory, stdin=subprocess.DEVNULL,
             stdout=subprocess.PIPE, stderr=subprocess.STDOUT, text=True)
         self._reader = threading.Thread(target=self._read, daemon=True)

@@ -5,7 +5,6 @@ import http.client
 import os
 import pathlib
 import random
-import subprocess
 import sys
 import threading
 import time
@@ -35,7 +34,7 @@ class Member:
         self.port, self.api, self.http = ports
         self.log = folder / f"{self.port}.log"
         with self.log.open("ab") as log:
-            self.process = subprocess.Popen(
+            self.process = kvtools.spawn(
                 [command[0], str(self.port), f"--api-port={self.api}", f"--http-port={self.http}",
                  *command[1:]], cwd=folder, stderr=log, env=dict(os.environ, DATABASE_URL=database))
 

@@ -122,8 +122,7 @@ class Certificates(AccessTest):
 class OperatorsLines(AccessTest):
     def assert_refuses(self, port, words, host="127.0.0.1"):
         wait_until(lambda: ask(port, "SET a b", host) == "OK", 60, "the node serves")
-        for line in ("LEAVE", f"MOVE 0 1 {host}:{port}"):
-            self.assertRegex(ask(port, line, host), f"^REFUSED .*{words}")
+        self.assertRegex(ask(port, "LEAVE", host), f"^REFUSED .*{words}")
 
     def test_a_line_is_no_certificate(self):
         port = self.alone("sharded_rocksdb", CLUSTER_PEM=self.cluster)
@@ -145,8 +144,8 @@ class OperatorsLines(AccessTest):
         self.expect(0, "has begun", f"{host}:7000", "bootstrap")
         wait_until(lambda: ask(7000, "SET a b", host) == "OK", 60, "the node serves")
         self.expect(0, "", f"{host}:7000", "pause")
-        self.assertIn("no node has the address", ask(7000, "MOVE 0 1 \x1b[2J:1", host))
-        node.wait_for(rf"an operator at {host} has said MOVE 0 1 \\x1b\[2J:1")
+        self.assertIn("say LEAVE", ask(7000, "LEAVE \x1b[2J:1", host))
+        node.wait_for(rf"an operator at {host} has said LEAVE \\x1b\[2J:1")
         network.enter(net.hub)
         self.assert_refuses(7000, "its own machine only", host)
         self.expect(3, "its own machine only", f"{host}:7000", "resume")

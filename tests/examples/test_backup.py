@@ -37,8 +37,8 @@ class Backup(ExampleTest):
         old.settle()
         for key, value in KEYS.items():
             self.assertEqual(ask(old, f"SET {key} {value}"), "OK")
-        tool = subprocess.Popen([path_of("clusterkit-ctl"), str(old.ports[0]), "backup", "saved"],
-                                cwd=self.directory, stdout=subprocess.PIPE, text=True)
+        tool = kvtools.spawn([path_of("clusterkit-ctl"), str(old.ports[0]), "backup", "saved"],
+                             cwd=self.directory, stdout=subprocess.PIPE, text=True)
         self.addCleanup(tool.kill)
         self.assertIn("of 16384 slots", tool.stdout.readline())
         last = old.shards()[-1]
@@ -50,11 +50,11 @@ class Backup(ExampleTest):
         self.assertIn("holds a backup already", again.stdout)
         old.kill(*old.running)
 
-        for count, seeds in ((1, True), (3, True), (3, False)):
-            with self.subTest(count=count, seeds=seeds):
+        for count in 1, 3:
+            with self.subTest(count=count):
                 folder = shutil.copytree(self.directory / "saved", self.directory / "copy")
-                new = self.cluster(count, f"--restore={folder}", *[] if seeds else ["--copies=1"])
-                new.start(*new.ports, seeds=seeds)
+                new = self.cluster(count, f"--restore={folder}")
+                new.start(*new.ports)
                 for key, value in KEYS.items():
                     self.assertEqual(ask(new, f"GET {key}"), f"VALUE {value}", new.logs())
                 self.assertEqual(ask(new, "SET key0 later"), "OK")
@@ -67,7 +67,7 @@ class Backup(ExampleTest):
                     shutil.copy(state, new.directory / "state")
                     (new.directory / "state").replace(f"{state}.synced")
                     state.write_bytes(b"")
-                new.start(*new.ports, seeds=seeds)
+                new.start(*new.ports)
                 self.assertEqual(ask(new, "GET key0"), "VALUE later", new.logs())
                 new.kill(*new.running)
                 shutil.rmtree(folder, ignore_errors=True)

@@ -129,7 +129,7 @@ class Orders(BootstrapTest):
         self.launch("smallest_worker", [port], "--bootstrap=manual")
         self.wait_status(port, lambda _: True, "the node answers")
         too_many = ",".join(map(str, range(1, 66)))
-        for flag, code, words in [("--expect=many", 2, "bad value 'many'"),
+        for flag, code, words in [("--expect=many", 2, "--expect = many"),
                                   ("--expect=-1", 1, "1 to 1024 nodes"),
                                   ("--expect=1025", 1, "1 to 1024 nodes"),
                                   ("--without=70000", 2, "see --without"),
@@ -144,7 +144,7 @@ class Orders(BootstrapTest):
         for program, flags, words in [
                 ("smallest_worker", [self.seeds, "--bootstrap=yes"], "manual or automatic"),
                 ("sharded_counter", [self.seeds, "--bootstrap="], "manual or automatic"),
-                ("sharded_counter", ["--bootstrap=manual"], "name some with --seeds")]:
+                ("sharded_counter", ["--bootstrap=manual"], "give --seeds")]:
             with self.subTest(flags):
                 ended = self.run_to_end(program, self.ports[0], *flags)
                 self.assertNotEqual(ended.returncode, 0)

@@ -8,10 +8,10 @@ import unittest
 from programs import BIN, ROOT, ExampleTest
 
 PROGRAMS = ["check_history", "clusterkit-sim", "custom_transport", "failover", "hello_cluster",
-            "mass_failure", "service_under_simulation", "sim_failover", "smallest_worker",
+            "mass_failure", "sim_failover", "smallest_worker",
             "topology_watch"]
 # Not every build has these.
-OPTIONAL = ["clusterkit-top", "links", "postgres_worker", "safe_writes", "sim_speed", "slot_moves",
+OPTIONAL = ["clusterkit-top", "links", "postgres_worker", "safe_writes", "sim_speed",
             "workers"]
 CLUSTER = "cluster seed=1 primaries=3 replicas=3 node-timeout=500ms\n"
 

@@ -24,7 +24,7 @@ class WithoutACluster(OperatedTest):
                                  ((port, "remove"), "remove takes NODE"),
                                  ((port, "status", "more"), "takes no argument"),
                                  ((port, "remove", port, "--dry-run"), "no option --dry-run"),
-                                 ((port, "status", "--fast"), "no option --fast"),
+                                 ((port, "status", "--fast"), "not expected: --fast"),
                                  ((port, "rebalance", "--timeout=soon"), "bad value 'soon'"),
                                  ((port, "rebalance", "--timeout=-1s"), "bad value"),
                                  ((port, "status", "--ca=ca.pem"), "all of --ca"),
@@ -158,46 +158,6 @@ class ManyShards(OperatedTest):
                       self.expect(0, "is recovered", asked, "recover", "--yes"))
         self.wait_status(paused, lambda status: status["record"]["generation"] == 1,
                          "the paused node is in the new generation")
-
-
-class OneShardEach(OperatedTest):
-    def go_through_the_commands(self, *arguments):
-        ports = free_ports(3)
-        for port in ports:
-            self.start_node(port, *ports, "--copies=3", *arguments)
-        status = self.wait_ok(ports[0], 3)
-        self.assertEqual((status["survives"], status["many_shards"]), (1, False))
-        self.fill()
-        for command in ("rebalance", "pause"):
-            self.expect(1, "one shard in each process", ports[0], command)
-        self.expect(0, "leads no shard", ports[0], "handover")
-        self.assertEqual(self.node(self.wait_ok(ports[1], 3), ports[0])["primaries"], 0)
-        self.expect(0, "is removed", ports[1], "remove", ports[0])
-        self.assertEqual(self.wait_ok(ports[1], 2)["survives"], 0)
-        self.expect(1, "min_copies", ports[1], "remove", ports[2])
-        self.assert_data_is_kept()
-
-    def test_a_guest_counts_as_a_copy_at_its_host(self):
-        ports = free_ports(4)
-        for port in ports:
-            self.start_node(port, *ports)
-        self.wait_ok(ports[0], 4)
-        self.fill()
-        self.programs[ports[3]].kill()
-        status = self.wait_status(ports[0], lambda status: status["survives"] == 0 and any(
-            copy["guest"] and copy["state"] == "in-sync"
-            for shard in status["shards"] for copy in shard["copies"]), "a guest is in sync")
-        self.assertEqual(sorted(node["copies"] for node in status["nodes"]), [1, 1, 1, 2])
-        self.expect(0, "is removed", ports[0], "remove", ports[3])
-        self.wait_ok(ports[0], 3)
-        self.expect(0, "(guest)", ports[0], "status")
-        self.assert_data_is_kept()
-
-    def test_with_a_record(self):
-        self.go_through_the_commands()
-
-    def test_without_a_record(self):
-        self.go_through_the_commands("--no-record")
 
 
 @unittest.skipUnless(os.path.exists(path_of("sharded_rocksdb")), "RocksDB is missing")

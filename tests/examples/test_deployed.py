@@ -78,7 +78,7 @@ class Deployed(OperatedTest):
                  for name, value in variables.items()}
         with open(home / "log", "wb") as log:
             # The mount is seen by this process alone: `ip netns exec` gives it mounts of its own.
-            node = subprocess.Popen(
+            node = kvtools.spawn(
                 ["ip", "netns", "exec", self.net.places[number], "sh", "-c",
                  'mount --bind hosts /etc/hosts && exec "$@"', "sh",
                  path_of(os.path.basename(command[0])), *words],
@@ -96,8 +96,7 @@ class Deployed(OperatedTest):
 
     def try_each_line(self):
         source = (ROOT / "examples/sharded_rocksdb/main.cc").read_text()
-        lines = ["SET colour green", "DEL colour", "GET colour", "SHARDS", "LEAVE",
-                 f"MOVE 0 16383 {self.hosts[1]}:7000"]
+        lines = ["SET colour green", "DEL colour", "GET colour", "SHARDS", "LEAVE"]
         self.assertEqual(set(re.findall(r'"([A-Z]+) ?"', source)),
                          {line.split()[0] for line in lines})
         for host in self.hosts:

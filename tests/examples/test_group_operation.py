@@ -186,10 +186,13 @@ class GroupOperation(OperatedTest):
                 (1, "Is a directory", ["--file=."]), (1, "the input is empty", ["-"]),
                 (2, "takes one of", []), (2, "takes one of", ["x", "--file=value"]),
                 (2, "--if-version", ["x", "--if-version=-1"]),
-                (2, "no option", ["x", "--version"])]:
+                (2, "not expected: --version", ["x", "--version"])]:
             self.expect(code, words, port, "set-config", *arguments)
         self.expect(0, "has version 6", port, "set-config", "")
         self.expect(0, '"value": ""', port, "config", "--json")
+        for value in "[1,2]", "{}", "status", "++", "-x":
+            self.expect(0, "has version", port, "set-config", "--", value)
+            self.expect(0, f'"value": "{value}"', port, "config", "--json")
         self.assertRegex(self.expect(0, "", "--version"), r"^clusterkit-ctl \d+\.\d+\.\d+\n$")
 
     def test_a_service_names_a_primary_and_refuses_the_commands_of_a_group(self):

@@ -50,7 +50,7 @@ def seeds_of(nodes):
 
 class Callers(unittest.TestCase):
     def caller(self, nodes, *arguments):
-        process = self.enterContext(subprocess.Popen(
+        process = self.enterContext(kvtools.spawn(
             [sys.executable, "-B", EXAMPLE / "locks.py", ",".join(seeds_of(nodes)), *arguments],
             stdout=subprocess.PIPE, stderr=subprocess.STDOUT, text=True,
             # A shell's background job inherits an ignored SIGINT.
@@ -160,7 +160,7 @@ class Locks(Callers):
                    "    os.kill(os.getpid(), signal.SIGSTOP)\n"
                    "    held.check()\n"
                    "    print('it has gone on')\n")
-        frozen = self.enterContext(subprocess.Popen(
+        frozen = self.enterContext(kvtools.spawn(
             [sys.executable, "-B", "-c", program, *seeds_of(self.nodes)], cwd=EXAMPLE, text=True,
             stdout=subprocess.PIPE, stderr=subprocess.PIPE))
         self.addCleanup(frozen.kill)

@@ -110,9 +110,9 @@ class Quota(ExampleTest):
         self.directory.chmod(0o755)
         environment = dict(os.environ, BIN=str(BIN), TMPDIR=str(self.directory))
         environment.pop("DATABASE_URL", None)
-        with subprocess.Popen(["unshare", "-n", "sh", "-c", 'ip link set lo up && exec "$0"',
-                               ROOT / "examples/quota/run.sh"],
-                              env=environment, stdout=subprocess.PIPE, text=True) as script:
+        with kvtools.spawn(["unshare", "-n", "sh", "-c", 'ip link set lo up && exec "$0"',
+                            ROOT / "examples/quota/run.sh"],
+                           env=environment, stdout=subprocess.PIPE, text=True) as script:
             try:
                 curl = next(line for line in script.stdout if "curl" in line).split()
                 answer = subprocess.check_output(

@@ -17,18 +17,19 @@ KEYS = ("apples", "pears", "plums", "figs")
 
 class ShardedCounter(ExampleTest):
     def form(self, count: int) -> List[int]:
-        """Founders that have found their places."""
         self.ports = free_ports(count)
         self.programs = {port: self.start_node(port) for port in self.ports}
         wait_until(lambda: all(self.count("INCR", key) for key in KEYS), 60, "all keys count")
-        # Founders take writes a moment before three of them vote, which a failover needs.
-        if count >= 3:
-            for program in self.programs.values():
-                program.wait_for(r"the voters are \w+, \w+, \w+")
+        self.settle()
         return self.ports
 
     def start_node(self, port: int) -> Program:
-        return self.start("sharded_counter", port, *self.ports)
+        return self.start("sharded_counter", port, "--seeds=" + ",".join(map(str, self.ports)))
+
+    def settle(self) -> None:
+        """Waits until each shard has all its copies in sync, so that one node may fail."""
+        status = ("clusterkit-ctl", self.ports[0], "status")
+        wait_until(lambda: self.run_to_end(*status).returncode == 0, 60, "the cluster is ok")
 
     def count(self, command: str, key: str) -> int:
         """Asks one node after the other, and goes where it is sent. 0: nobody knows."""
@@ -58,6 +59,7 @@ class ShardedCounter(ExampleTest):
         self.programs[killed].kill()
         wait_until(lambda: self.count("INCR", "apples") == before + 1, 30, "a successor counts")
         self.programs[killed] = self.start_node(killed)
+        self.settle()
         # Without the others it could not count on.
         other = next(port for port in self.ports if port not in (killed, self.owner("apples")))
         self.programs[other].kill()
@@ -87,24 +89,10 @@ class ShardedCounter(ExampleTest):
             return False
         wait_until(leads_again, 30, "the wiped node leads a shard")
 
-    def test_a_node_with_seeds_takes_one_shard_in_a_cluster_of_founders(self) -> None:
-        first = self.form(2)[0]
-        before = self.count("GET", "apples")
-        later = free_ports(1)[0]
-        self.start("sharded_counter", later, f"--seeds={first}")
-        owner = self.owner("apples")
-        self.programs[owner].wait_for(r"safe writes are on( [0-9a-f]{8}){3}")
-        # Until the new node votes, the loss of a founder is that of a majority.
-        self.programs[owner].wait_for(r"the voters are \w+, \w+, \w+")
-        self.programs[next(port for port in self.ports if port != owner)].kill()
-        wait_until(lambda: self.count("INCR", "apples") > before, 30, "the new copy counts")
-
     def test_a_node_that_is_told_to_end_hands_over_first(self) -> None:
         self.form(3)
         before = self.count("GET", "apples")
         ended = self.owner("apples")
-        # Writes begin with two copies, and the successor needs the third.
-        self.programs[ended].wait_for(r"safe writes are on( [0-9a-f]{8}){3}")
         self.programs[ended].process.send_signal(signal.SIGTERM)
         self.assertEqual(self.programs[ended].process.wait(timeout=30), 0)
         self.assertEqual(self.count("INCR", "apples"), before + 1)

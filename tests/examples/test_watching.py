@@ -132,7 +132,8 @@ class Watching(OperatedTest):
         self.assertIn("from 1 to 65535",
                       self.run_to_end("sharded_counter", port, "--http-port=0").stdout)
         with socket.create_server(("127.0.0.1", 0)) as taken:
-            done = self.run_to_end("sharded_counter", port, f"--http-port={taken.getsockname()[1]}")
+            done = self.run_to_end("sharded_counter", port, f"--seeds={port}",
+                                   f"--http-port={taken.getsockname()[1]}")
         self.assertEqual(done.returncode, 1)
         self.assertIn("Could not listen for HTTP", done.stdout)
 

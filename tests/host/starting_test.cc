@@ -242,15 +242,13 @@ TEST_CASE("nothing of the library gets the number of a closed standard file") {
 TEST_CASE("a server that gets no further threads syncs on its own") {
   const Place place;
   CHECK(RunHost([&] {
-          TextMachine machine;
-          machine.on_disk = true;
+          OpenMachines<> machines;
+          machines.on_disk = true;
           ServerOptions options = place.Alone();
-          options.founders = std::exchange(options.seeds, {});
           options.copies = 1;
-          options.bootstrap = {};
-          const auto client = Must(Client::Connect(options.founders, {.connect_timeout = {}}));
+          const auto client = Must(Client::Connect(options.seeds, {.connect_timeout = {}}));
           const auto server = Must(ServerThread::Start(
-              options, &machine, [](Server&) { failing::Only("pthread_create"); }));
+              options, machines, [](Server&) { failing::Only("pthread_create"); }));
           Say(Must(client->Write("key", "written")));
           Say(failing::End().function);
         }) == "written; pthread_create; exit 0");

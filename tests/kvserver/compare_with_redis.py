@@ -22,6 +22,7 @@ sys.dont_write_bytecode = True
 sys.path.insert(0, str(pathlib.Path(__file__).resolve().parents[2] / "scripts"))
 
 from kvtools import Connection, free_ports  # noqa: E402
+import kvtools  # noqa: E402
 
 # Of Redis 7.2 and Valkey 9, and kvserver's own.
 UNKNOWN_TO_REDIS = {"client|safe-writes", "client|setinfo", "cluster|cancelslotmigrations",
@@ -119,7 +120,7 @@ class Server:
     def __init__(self, program: str, arguments: List[str]) -> None:
         self.directory = tempfile.mkdtemp(prefix="kvserver-compare-")
         self.port, cluster_port = free_ports(2)
-        self.process = subprocess.Popen(
+        self.process = kvtools.spawn(
             [program, "--port", str(self.port), "--bind", "127.0.0.1", "--save", "",
              "--dir", self.directory, "--cluster-port", str(cluster_port), *arguments],
             stdout=subprocess.DEVNULL)

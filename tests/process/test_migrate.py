@@ -12,6 +12,7 @@ import time
 import harness
 from harness import RespError, fill, lost_keys, wait_until
 from kvtools import HOST, Connection, free_ports, tag_in
+import kvtools
 
 IOERR = "^IOERR error or timeout %s"
 
@@ -464,8 +465,8 @@ class WithServers(harness.ProcessTest):
         port = free_ports(1)[0]
         directory = tempfile.mkdtemp(prefix="clusterkit-test-")
         self.addCleanup(shutil.rmtree, directory, True)
-        process = subprocess.Popen([program, "--port", str(port), "--bind", HOST, "--save", "",
-                                    "--dir", directory], stdout=subprocess.DEVNULL)
+        process = kvtools.spawn([program, "--port", str(port), "--bind", HOST, "--save", "",
+                                 "--dir", directory], stdout=subprocess.DEVNULL)
         self.addCleanup(process.wait)
         self.addCleanup(process.kill)
         connections = []

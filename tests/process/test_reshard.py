@@ -8,6 +8,7 @@ from cluster_client import Load, missing_keys
 from harness import value_of, wait_until
 from kvtools import HOST, tag_in
 from operated import Operated, run
+import kvtools
 
 
 class Reshard(Operated):
@@ -35,8 +36,8 @@ class Reshard(Operated):
                 self.id_of(self.target), "--cluster-slots", str(slots), "--cluster-yes"]
 
     def start_reshard(self, slots):
-        tool = subprocess.Popen(["redis-cli", "--cluster", *self.reshard(slots)],
-                                stdin=subprocess.DEVNULL, stdout=subprocess.DEVNULL)
+        tool = kvtools.spawn(["redis-cli", "--cluster", *self.reshard(slots)],
+                             stdin=subprocess.DEVNULL, stdout=subprocess.DEVNULL)
         self.addCleanup(tool.wait, 10)
         self.addCleanup(tool.kill)
         return tool

@@ -132,9 +132,9 @@ class OneServer(harness.ProcessTest):
 
     def test_who_only_asks_for_new_keys_is_let_go(self):
         server = self.start("--tls-auth-clients", "no")
-        with subprocess.Popen(["openssl", "s_client", "-connect", f"{HOST}:{server.port}"],
-                              stdin=subprocess.PIPE, stdout=subprocess.DEVNULL,
-                              stderr=subprocess.DEVNULL, bufsize=0) as client:
+        with kvtools.spawn(["openssl", "s_client", "-connect", f"{HOST}:{server.port}"],
+                           stdin=subprocess.PIPE, stdout=subprocess.DEVNULL,
+                           stderr=subprocess.DEVNULL, bufsize=0) as client:
             def ask() -> bool:
                 with contextlib.suppress(BrokenPipeError):
                     client.stdin.write(b"K\n")

@@ -339,8 +339,7 @@ TEST_CASE("a vote counts for the election that it was given in, and for no other
   CHECK(f.BodyOf<FailoverAuthAck>(heard.at(0)).epoch == Epoch{9});
   CHECK(f.BodyOf<FailoverAuthAck>(heard.at(0)).shard == TestShard(1));
   // Its own vote names the election, whatever epoch it knows by now.
-  CHECK(f.Say(kDialled, FailoverAuthAck{TestShard(2), Epoch{7}, {}}).at(0).header.current_epoch ==
-        7);
+  CHECK(f.Say(kDialled, FailoverAuthAck{TestShard(2), Epoch{7}}).at(0).header.current_epoch == 7);
 }
 
 TEST_CASE("a replica of a server asks for a vote") {

@@ -5,10 +5,15 @@
 """
 
 import sys
+from pathlib import Path
 
 from releases import ROOT, run, sources_of
 
 KEPT = "tests/sim"
+
+
+def steps_of(path: Path) -> list[str]:
+    return [line for line in path.read_text().splitlines() if not line.startswith("#")]
 
 
 def main() -> int:
@@ -16,9 +21,9 @@ def main() -> int:
     faults = 0
     with sources_of(commit, KEPT) as work:
         scripts = sorted(path.relative_to(work) for path in (work / KEPT).glob("*/*.txt"))
-        # Those that are still in the tree, unchanged, are tests of their own.
+        # Those that are still in the tree with the same steps are tests of their own.
         changed = [script for script in scripts if not (ROOT / script).exists()
-                   or (ROOT / script).read_bytes() != (work / script).read_bytes()]
+                   or steps_of(ROOT / script) != steps_of(work / script)]
         for script in changed:
             done = run([simulator, "--replay", work / script, "--jobs", "1", "--out", work])
             if done.returncode != 0:

@@ -54,9 +54,9 @@ class Store:
     def start(self) -> None:
         with open(self.directory / "log", "ab") as log:
             with open(self.directory / "output", "wb") as output:
-                self.process = subprocess.Popen(
+                self.process = kvtools.spawn(
                     [self.program, *self.arguments], cwd=self.directory, stdin=subprocess.PIPE,
-                    stdout=output, stderr=log, preexec_fn=kvtools.die_with_parent)
+                    stdout=output, stderr=log)
 
     def tell(self, line: str) -> None:
         self.process.stdin.write(line.encode() + b"\n")

@@ -2,8 +2,9 @@
 """What each release stored opens whole, and a newer format is refused.
 
 stored/<commit>/ holds files as that release wrote them. expected.json has what the release was told
-and what it reported then, and under `made` how an unusual state came about. KVSERVER names today's
-program; the others are beside it.
+and what it reported then, and under `made` how an unusual state came about. `live_backup` is the
+digest of a backup that 0.4.0 made while it ran those files. KVSERVER names today's program; the
+others are beside it.
 """
 
 import ctypes
@@ -20,6 +21,7 @@ import unittest
 from pathlib import Path
 from typing import Any, Dict, Iterator, List, Tuple
 
+from migrate import digest_of_data, migrate
 from releases import run, skip
 from servers import PATIENCE, Store, ask_stores, kvtools, owner_of, value_at, wait_for_shares
 
@@ -67,6 +69,11 @@ def votes_in(state_file: Path) -> Dict[str, List[str]]:
     ledger = words[words.index("ledger") + 1]
     votes = [] if ledger == "-" else [vote.split(":") for vote in ledger.split(";")]
     return {vote[0]: [vote[1].partition("/")[0], *vote[2:]] for vote in votes}
+
+
+def contents_of(folders: List[Path]) -> Dict[Path, Any]:
+    return {path: (path.stat().st_mode, path.is_file() and path.read_bytes())
+            for folder in folders for path in folder.rglob("*")}
 
 
 def needs(program: str) -> Any:
@@ -214,9 +221,38 @@ class Stored(unittest.TestCase):
         self.assertEqual(ask_stores(stores, "SET new 1"), "OK")
 
     @needs("sharded_rocksdb")
-    def test_the_folders_of_sharded_rocksdb_serve_each_value(self) -> None:
+    @needs("clusterkit-ctl")
+    def test_the_folders_of_nodes_with_one_shard_are_refused_and_migrate_unchanged(self) -> None:
         for case, files in self.cases("service"):
-            self.assert_answers(case, files, case["ports"])
+            ports = case["ports"]
+            folders = [files / str(port) for port in ports]
+            before = contents_of(folders)
+            refused = run([BIN / "sharded_rocksdb", str(ports[0]), f"--seeds={ports[0]}",
+                           f"--directory={folders[0]}"])
+            self.assertEqual(refused.returncode, 1)
+            self.assertIn("run each with --export=DIR", refused.stdout)
+            migrate(BIN, files, ports)
+            self.assertEqual(contents_of(folders), before)
+            self.assertEqual(digest_of_data(files / "backup"), case["live_backup"])
+            seeds = "--seeds=" + ",".join(map(str, ports[:3]))
+            self.assert_answers({**case, "ports": ports[:3]}, files / "new",
+                                [seeds, f"--restore={files}/backup"])
+
+    @needs("sharded_rocksdb")
+    @needs("clusterkit-ctl")
+    def test_a_merge_names_what_it_lacks_and_leaves_no_backup(self) -> None:
+        for case, files in self.cases("service"):
+            migrate(BIN, files, case["ports"])
+            first, last = (files / f"export-{case['ports'][end]}" for end in (0, -1))
+            for exports, cause in (([first], "add th"), ([first, first], "are of one node"),
+                                   ([last, files / "backup"], "has no complete export")):
+                done = run([BIN / "clusterkit-ctl", "merge", *exports, files / "other"])
+                self.assertEqual(done.returncode, 1)
+                self.assertIn(cause, done.stdout)
+                self.assertFalse((files / "other").exists())
+            done = run([BIN / "clusterkit-ctl", "merge", first, last])
+            self.assertEqual(done.returncode, 1)
+            self.assertIn("is an export", done.stdout)
 
     @needs("sharded_rocksdb")
     @needs("clusterkit-ctl")

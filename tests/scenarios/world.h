@@ -15,11 +15,11 @@
 #include "absl/status/status.h"
 #include "absl/status/statusor.h"
 #include "clusterkit/message.h"
-#include "clusterkit/sim/actions.h"
-#include "clusterkit/sim/checkers.h"
 #include "clusterkit/sim/cluster.h"
 #include "clusterkit/sim/command.h"
 #include "scenarios/script.h"
+#include "sim/campaign/actions.h"
+#include "sim/checkers/checkers.h"
 #include "sim/data_plane.h"
 
 namespace clusterkit::scenario {

@@ -1,22 +1,18 @@
 # The data plane of a replicated service: its rules, and the whole under the simulator's faults.
 clusterkit_test(service_unit_test LABEL unit
   SOURCES catching_up_test.cc copies_on_disk_test.cc copies_test.cc
-          formats_test.cc founding_test.cc going_back_test.cc traffic_test.cc
-          moves_between_test.cc moves_test.cc moves_of_many_test.cc repeats_test.cc
+          formats_test.cc merge_test.cc going_back_test.cc traffic_test.cc
+          moves_test.cc moves_of_many_test.cc repeats_test.cc
           service_test.cc shard_log_test.cc harmful_calls_test.cc leader_grants_test.cc
   LINK clusterkit::service)
 
-clusterkit_test(service_sim_test LABEL sim
-  SOURCES bad_days_test.cc difference_test.cc first_slot_test.cc lost_shard_test.cc
-  LINK clusterkit::sim)
-
 # Directed tests of whole servers in the simulator.
 clusterkit_test(deployment_test LABEL sim
-  SOURCES bootstrap_test.cc
-          containment_test.cc exact_counts_test.cc grants_test.cc guest_plan_test.cc
-          failing_calls_test.cc grey_test.cc guests_test.cc joint_batches_test.cc
-          lost_founder_test.cc many_shards_test.cc quick_failover_test.cc reads_test.cc
-          seeds_test.cc shared_links_test.cc shared_listener_test.cc time_and_restore_test.cc
+  SOURCES bootstrap_test.cc difference_test.cc
+          containment_test.cc exact_counts_test.cc grants_test.cc bad_days_test.cc
+          failing_calls_test.cc grey_test.cc joint_batches_test.cc
+          many_shards_test.cc quick_failover_test.cc reads_test.cc
+          seeds_test.cc shared_links_test.cc time_and_restore_test.cc
           undialled_members_test.cc group_life_test.cc ending_calls_test.cc outage_test.cc
           group_handle_test.cc group_status_test.cc dropped_seeker_test.cc
           lost_state_files_test.cc distance_test.cc server_log_test.cc dead_voter_test.cc

@@ -215,25 +215,6 @@ TEST_CASE("Writes to a slot wait when a replica has deferred too many of them") 
   CHECK_FALSE(leader.feed->Holds(SlotId{5}));
 }
 
-TEST_CASE("A replica of the first stream version gets all slots, and no record within one") {
-  TestCopy leader(1), replica(2);
-  leader.Lead(1);
-  for (int i = 0; i < 30; ++i) leader.Write(5, std::string(50000, 'x'));
-  leader.feed.reset();
-  leader.copy.BeginReplacement(1, leader.copy.log().history(), SlotLedger(), SlotSet());
-  leader.Lead(2);
-  replica.version = 0;
-  Connect(replica, leader);
-  while (!replica.copy.whole()) {
-    leader.Write(5, "y");
-    TalkOnce(leader, replica);
-    REQUIRE(replica.copy.snapshot().deferred_bytes() == 0);
-  }
-  MakeSafe(leader, replica, leader.end());
-  CHECK(replica.machine.texts == leader.machine.texts);
-  CHECK(replica.machine.restored >= kSlotCount);
-}
-
 TEST_CASE("A snapshot that stands still keeps no other replica waiting") {
   DiskCopy leader(1), first(2), second(3);
   FillAndCommit(leader, first);

@@ -1,4 +1,4 @@
-// How a Server reads its command line, its seeds and its founders.
+// How a Server reads its command line and its seeds.
 
 #include <uv.h>
 
@@ -13,7 +13,6 @@
 #include "contract/temp_dir.h"
 #include "node/bootstrap/seed_joining.h"
 #include "server/seeds.h"
-#include "server/single/founders.h"
 #include "server_core/settings.h"
 #include "service/hosted/zone_rules.h"
 #include "service/text_machine.h"
@@ -23,16 +22,20 @@ namespace clusterkit {
 namespace {
 
 absl::StatusOr<ServerOptions> FromWords(std::vector<const char*> words) {
+  const auto names_seeds = [](std::string_view word) { return word.starts_with("--seeds"); };
+  if (std::ranges::none_of(words, names_seeds))
+    words.insert(words.begin() + (words.empty() ? 0 : 1), "--seeds=7001");
   words.insert(words.begin(), "program");
   return ServerOptions::FromCommandLine(static_cast<int>(words.size()), words.data());
 }
 
-TEST_CASE("A command line names the node, the founders and options") {
-  const auto options = FromWords({"10.0.0.1:7001", "[::1]:7002", "7003", "--copies=3", "--open-bus",
-                                  "--directory=/d", "--listen=0.0.0.0", "--node-timeout=2s"});
+TEST_CASE("A command line names the node, the seeds and options") {
+  const auto options =
+      FromWords({"10.0.0.1:7001", "--seeds=[::1]:7002,7003", "--copies=3", "--open-bus",
+                 "--directory=/d", "--listen=0.0.0.0", "--node-timeout=2s"});
   REQUIRE(options.ok());
   CHECK(Endpoint{options->host, options->port} == Endpoint{"10.0.0.1", 7001});
-  CHECK(options->founders == std::vector<Endpoint>{{"::1", 7002}, {"127.0.0.1", 7003}});
+  CHECK(options->seeds == std::vector<Endpoint>{{"::1", 7002}, {"127.0.0.1", 7003}});
   CHECK(options->copies == 3);
   CHECK(options->node.open_bus);
   CHECK(options->directory == "/d");
@@ -94,7 +97,6 @@ TEST_CASE("Switches take a value, and a host to listen at is written as in an ad
   CHECK_FALSE(read("--no-operators=on").serve_operators);
   CHECK_FALSE(read("--no-crash-evidence").node.crash_evidence);
   CHECK(read("--no-crash-evidence=false").node.crash_evidence);
-  CHECK(read("--no-record=False").node.allow_record);
   CHECK(read("--listen=[::]").listen_host == "::");
   CHECK(read("--listen=fd00::10").listen_host == "fd00::10");
   CHECK(read("--listen=*").listen_host == "");
@@ -104,12 +106,12 @@ TEST_CASE("Switches take a value, and a host to listen at is written as in an ad
 
 TEST_CASE("A server at a wildcard is refused, in any spelling") {
   const TempDir dir;
-  TextMachine machine;
+  InMemory<TextMachine> machines;
   for (const char* own : {"0.0.0.0:7001", "0:7001", "[::]:7001", "[0:0::0]:7001", "*:7001",
                           "[::ffff:0.0.0.0]:7001", "0x0:7001"}) {
     // Nothing can be opened there, so that no server starts if the address passes.
     const std::string directory = "--directory=" + dir.File("none");
-    CHECK_THAT(Server::Start(*FromWords({own, directory.c_str()}), &machine).status().ToString(),
+    CHECK_THAT(Server::Start(*FromWords({own, directory.c_str()}), machines).status().ToString(),
                Catch::Contains("nobody can call this node") && Catch::Contains("--listen="));
   }
 }
@@ -140,7 +142,6 @@ TEST_CASE("Seeds are read as meant, or refused with the cause") {
   CHECK(absl::StrContains(refusal("fd00::10"), "[ADDRESS]:PORT"));
   CHECK(absl::StrContains(refusal("a:7000:7001"), "is no address"));
   CHECK(absl::StrContains(refusal("a::b::c:7000"), "is no address"));
-  CHECK(FromWords({"7001", ","}).ok());
   CHECK(absl::StrContains(refusal("\"a:7000"), "is no address"));
 }
 
@@ -150,29 +151,21 @@ TEST_CASE("A bad argument is named") {
        {"70000", ":1", "x", "--copies=0", "--listen=", "--node-timeout=1", "--reads=fast",
         "--quick-detection=1", "--node-timeout=0", "--node-timeout=-1s", "--node-timeout=inf",
         "--listen=7000", "--listen=0.0.0.0:7000", "--listen=[::]:7000", "--listen=a,b",
-        "--open-bus=", "--no-record=perhaps"}) {
+        "--open-bus=", "--no-operators=perhaps"}) {
     CHECK(FromWords({"7001", bad}).status().ToString().find(std::string("bad argument: ") + bad) !=
           std::string::npos);
   }
 }
 
 TEST_CASE("A command line may be typed in the usual ways, and a refusal tells the cause") {
-  const auto options = FromWords({"7001", "7001,7002,", "localhost:7003", "--copies", "3"});
+  const auto options =
+      FromWords({"7001", "--seeds", "7001,7002,", "--seeds=localhost:7003", "--copies", "3"});
   REQUIRE(options.ok());
-  CHECK(options->founders.size() == 3);
+  CHECK(options->seeds.size() == 3);
   CHECK(options->copies == 3);
   CHECK(absl::IsCancelled(FromWords({"--help"}).status()));
   CHECK(FromWords({"7001", "--node-timeout=2000"}).status().ToString().find("2000ms") !=
         std::string::npos);
-  TextMachine machine;
-  const auto twice = Server::Start(*FromWords({"7001", "7002", "7002"}), &machine);
-  CHECK(twice.status().ToString().find("named twice") != std::string::npos);
-}
-
-TEST_CASE("A founder finds itself in the list under another name") {
-  ServerOptions options = *FromWords({"7001", "localhost:7002", "localhost:7001"});
-  CHECK(FounderBuses(options).value() ==
-        std::vector<Endpoint>{{"localhost", 17002}, {"127.0.0.1", 17001}});
 }
 
 TEST_CASE("A command line names seeds, with three copies unless it says otherwise") {
@@ -185,7 +178,6 @@ TEST_CASE("A command line names seeds, with three copies unless it says otherwis
   CHECK(CheckedSeeds({named.buses, named.expect, named.copies})->expect == 3);
   const auto two = SeedBuses(*FromWords({"7001", "--copies=2", "--seeds=7001", "--expect=5"}));
   CHECK((two->copies == 2 && two->expect == 5));
-  CHECK(CopiesOfFounders(*FromWords({"7001", "7001"})) == 2);
   ServerOptions fields;
   fields.seeds = {{"127.0.0.1", 7001}};
   CHECK(SeedBuses(fields)->copies == 3);
@@ -204,8 +196,7 @@ TEST_CASE("Seeds that cannot work are refused with the way out") {
   std::string most = "--seeds=7001";
   for (int port = 7002; port <= 7064; ++port) absl::StrAppend(&most, ",", port);
   const std::vector<std::pair<std::string, std::string>> cases = {
-      {"7002", "leave --seeds out"},
-      {"--no-record", "leave out --no-record"},
+      {"7002", "by commas in --seeds"},
       {"--seeds=", "HOST:PORT"},
       {"--seeds=,", "HOST:PORT"},
       {"--seeds=db", "HOST:PORT"},
@@ -226,12 +217,11 @@ TEST_CASE("Seeds that cannot work are refused with the way out") {
         "--cluster-name=" + std::string(64, 'n')}) {
     CHECK(refusal(word).empty());
   }
-  CHECK(absl::StrContains(FromWords({"7001", "--expect=3"}).status().message(), "name some with"));
   CHECK(absl::IsFailedPrecondition(SeedBuses(*FromWords({"7001", "--seeds=10.0.0.2:1"})).status()));
   ServerOptions twice = *FromWords({"7001", "--zone=a"});
   twice.node.details.metadata[NodeDetails::kZone] = "b";
-  TextMachine machine;
-  CHECK(absl::IsInvalidArgument(Server::Start(twice, &machine).status()));
+  InMemory<TextMachine> machines;
+  CHECK(absl::IsInvalidArgument(Server::Start(twice, machines).status()));
 }
 
 TEST_CASE("A lookup does not hold the loop, and spells this node as it spells itself") {
@@ -263,7 +253,7 @@ TEST_CASE("The options of placement are checked, and need seeds") {
        {"--shards=513", "--weight=0", "--replace-after=5", "--replace-after=0s"}) {
     CHECK(absl::StrContains(parse({"--seeds=7000", bad}).status().message(), bad));
   }
-  CHECK(absl::StrContains(parse({"--weight=5"}).status().message(), "without --seeds"));
+  CHECK(absl::StrContains(parse({"--weight=5"}).status().message(), "give --seeds"));
 }
 
 absl::StatusOr<Group::Options> MemberFromWords(std::vector<const char*> words,
@@ -313,14 +303,14 @@ TEST_CASE("A member leaves other arguments to its program, or else takes a servi
   CHECK(options->server.zone == "a");
   CHECK(others == std::vector<std::string>{"--database", "db", "--shards", "3", "-v", "file"});
   CHECK(MemberFromWords({"--copies=2", "--shards", "3", "--reads=lease", "--slow-after=inf",
-                         "--replace-after=1m", "--copies-port=1", "--no-record=false"})
+                         "--replace-after=1m", "--copies-port=1"})
             .status() == absl::OkStatus());
 }
 
-TEST_CASE("A server does not wait for founders whose links it would refuse") {
-  TextMachine machine;
+TEST_CASE("A server does not wait for seeds whose links it would refuse") {
+  InMemory<TextMachine> machines;
   CHECK(absl::IsFailedPrecondition(
-      Server::Start(*FromWords({"7001", "10.0.0.2:7001"}), &machine).status()));
+      Server::Start(*FromWords({"7001", "--seeds=10.0.0.2:7001"}), machines).status()));
 }
 
 }  // namespace

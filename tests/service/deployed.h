@@ -42,8 +42,6 @@ class Deployed : public sim::Deployment {
   struct Setup {
     uint64_t seed = 1;
     int nodes = 3, zones = 3;
-    // Above zero the first nodes are founders with one shard each. Otherwise they have seeds.
-    int founder_copies = 0;
     bool on_disk = true, asks = true;
     ServiceOptions service = {.placement = {.shards = 6, .replace_after = absl::Seconds(5)}};
     Options node = Options::Loopback();
@@ -78,14 +76,9 @@ class Deployed : public sim::Deployment {
       options.node.quick_detection = options.node.quick_detection.value_or(false);
     options.service = setup_.service;
     if (setup_.zones > 0) options.zone = absl::StrCat("zone-", number % setup_.zones);
-    if (setup_.founder_copies > 0) {
-      options.copies = setup_.founder_copies;
-      for (int i = 0; i < setup_.nodes; ++i) options.founders.push_back({absl::StrCat("n", i), 1});
-    } else {
-      options.seeds = {{kAll, 1}};
-      options.bootstrap = BootstrapMode::kAutomatic;
-      options.expect = std::max(setup_.nodes, number + 1);
-    }
+    options.seeds = {{kAll, 1}};
+    options.bootstrap = BootstrapMode::kAutomatic;
+    options.expect = std::max(setup_.nodes, number + 1);
     Name name = absl::StrCat("n", number);
     REQUIRE(Add(name, options, setup_.prepare) == absl::OkStatus());
     return name;
@@ -118,11 +111,6 @@ class Deployed : public sim::Deployment {
       return site(name).notices.find(words) != std::string::npos;
     });
   }
-  int GuestsBegun() {
-    size_t guests = 0;
-    for (const Name& name : cluster.names()) guests += site(name).guests.size();
-    return static_cast<int>(guests);
-  }
 
   bool Within(absl::Duration time, const std::function<bool()>& done) {
     const Instant end = cluster.now() + time;
@@ -134,17 +122,16 @@ class Deployed : public sim::Deployment {
     written_.clear();
     return Within(time, [this] { return written_.size() == kSlots; });
   }
-  // Waits for rest, and then for a while in which no step and no guest begins. Returns what is
+  // Waits for rest, and then for a while in which no step begins. Returns what is
   // wrong.
   std::string Settle() {
     const Instant end = cluster.now() + absl::Seconds(60);
     const auto rests = [this] { return sim::WhyNotAtRest(*this).empty(); };
     while (Within(end - cluster.now(), rests)) {
-      const int before = steps + GuestsBegun();
-      cluster.Advance(absl::Seconds(setup_.founder_copies > 0 ? 4 : 2));
-      if (steps + GuestsBegun() == before && rests())
-        return TakesWrites() ? "" : "a slot takes no writes";
-      if (cluster.now() >= end) return "steps or guests go on";
+      const int before = steps;
+      cluster.Advance(absl::Seconds(2));
+      if (steps == before && rests()) return TakesWrites() ? "" : "a slot takes no writes";
+      if (cluster.now() >= end) return "steps go on";
     }
     return sim::WhyNotAtRest(*this);
   }

@@ -3,8 +3,7 @@
 #include <memory>
 #include <string>
 
-#include "clusterkit/sim/campaign.h"
-#include "clusterkit/sim/service_workload.h"
+#include "clusterkit/sim/servers.h"
 #include "service/text_machine.h"
 #include "support/catch.h"
 
@@ -13,28 +12,28 @@ namespace {
 
 // Writes down in which copy a record was executed.
 struct Careless : TextMachine {
-  explicit Careless(int number) : number(number) {}
   absl::StatusOr<std::string> Apply(const Change& record) override {
-    return texts[record.slot.value] = std::string(record.data) + std::to_string(number);
+    texts[record.slot.value] = std::string(record.data) + std::to_string(number);
+    return "";
   }
-  int number;
+  static inline int made = 0;
+  const int number = ++made;
 };
 
 TEST_CASE("A state machine that does not follow from its records alone is found out") {
-  ServiceUnderTest service;
-  int machines = 0;
-  service.machine = [&] { return std::make_unique<Careless>(++machines); };
+  SimulatedService service;
+  service.machines = [] { return std::make_unique<InMemory<Careless>>(); };
   service.request = [](Rng& rng) {
     return ServiceUnderTest::Request{SlotId{static_cast<uint16_t>(rng.Below(8))}, true, "x"};
   };
-  service.moves = false;
-  const RunResult result = RunScript(DrawServiceScript(1), {.workload = RunService(service)});
-  int told = 0;
-  for (const Violation& violation : result.violations) {
-    if (violation.text.find("differed from the primary's") != std::string::npos) ++told;
-    CHECK(violation.rule != "serves-again");  // Copies are not replaced again and again.
-  }
-  CHECK(told > 0);
+  const absl::StatusOr<FaultScript> script =
+      ParseScript("servers seed=1 nodes=3 shards=6 node-timeout=1s\n+8s heal\n");
+  REQUIRE(script.ok());
+  const RunResult result =
+      RunScript(*script, {.workload = nullptr, .trace = true, .service = &service});
+  CHECK(result.trace.contains("differed from"));
+  REQUIRE(result.violations.size() == 1);  // The service answers all the same.
+  CHECK(result.violations[0].rule == "copies-agree");
 }
 
 }  // namespace

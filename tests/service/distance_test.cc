@@ -176,23 +176,5 @@ TEST_CASE("idle shards send their heartbeats together, and a few times a second"
   CHECK(nodes.cluster.frames_sent() - before < 2000);
 }
 
-TEST_CASE("a replica with a connection of its own waits for the first answer of a far primary") {
-  Deployed::Setup setup{.founder_copies = 3, .service = {}};
-  setup.node.node_timeout = absl::Seconds(1);
-  Deployed nodes(std::move(setup));
-  REQUIRE(nodes.Settle() == kFine);
-  Name primary, replica;
-  for (const Name& name : nodes.Running())
-    (nodes.service(name).status().leads ? primary : replica) = name;
-  REQUIRE(nodes.service(primary).status().replicas.size() == 2);
-  // Connecting and the first answer take a round trip each, and together more than the timeout.
-  nodes.cluster.SetFaults(primary, replica, {.latency = absl::Milliseconds(315)});
-  nodes.cluster.SetFaults(replica, primary, {.latency = absl::Milliseconds(315)});
-  nodes.Restart(replica);
-  const auto safe = [&](const Name& name) { return nodes.service(name).status().safe; };
-  const uint64_t before = safe(primary);
-  CHECK(nodes.Within(absl::Seconds(10), [&] { return safe(replica) > before; }));
-}
-
 }  // namespace
 }  // namespace clusterkit::deployment_test

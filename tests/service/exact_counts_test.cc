@@ -21,13 +21,8 @@ using absl::Seconds;
 
 class Counting : Deployed {
  public:
-  explicit Counting(bool many_shards)
-      : Deployed({.nodes = many_shards ? 3 : 6,
-                  .zones = 0,
-                  .founder_copies = many_shards ? 0 : 3,
-                  .asks = false,
-                  .service = {.placement = {.shards = 6}}}),
-        many_shards_(many_shards),
+  Counting()
+      : Deployed({.nodes = 3, .zones = 0, .asks = false, .service = {.placement = {.shards = 6}}}),
         client_(cluster, kOutside, cluster.names(), rng.Next()) {
     const auto misset = [this](const Name& name) {
       site(name).wall_error = rng.Between({}, Seconds(200));
@@ -109,20 +104,13 @@ class Counting : Deployed {
     REQUIRE(cluster.AdvanceUntil([&] { return IsReady() && acknowledged_ > before; }, Seconds(60)));
   }
 
-  // With many shards a new node makes the cluster split shards, and move copies and primaries.
+  // A new node makes the cluster split shards, and move copies and primaries.
   void Move() {
-    if (many_shards_ && cluster.names().size() < 6) {
+    if (cluster.names().size() < 6) {
       const size_t before = service("n0").shards().size();
       Grow();
       const auto splits = [&] { return service("n0").shards().size() > before; };
       moves += cluster.AdvanceUntil(splits, Seconds(30)) ? 1 : 0;
-    }
-    for (int i = 0; !many_shards_ && i < 8; ++i) {
-      const SlotId slot = AnySlot();
-      const Name from = AnyLeader();
-      const NodeId to = cluster.IdOf(AnyLeader());
-      moves += service(from).MoveSlots(SlotSet::Of({slot, slot}), to).ok() ? 1 : 0;
-      Pass(Milliseconds(50));
     }
   }
 
@@ -142,7 +130,6 @@ class Counting : Deployed {
     if (!taken.ok()) done(taken);
   }
 
-  const bool many_shards_;
   std::map<SlotId, std::vector<std::string>> answers_;
   std::vector<absl::Status> errors_;
   uint64_t acknowledged_ = 0;
@@ -152,9 +139,7 @@ class Counting : Deployed {
 };
 
 TEST_CASE("Counters equal the acknowledged increments, whatever happens to the nodes") {
-  const bool many_shards = GENERATE(true, false);
-  CAPTURE(many_shards);
-  Counting counting(many_shards);
+  Counting counting;
   for (int round = 0; counting.moves == 0; ++round) {
     REQUIRE(round < 10);
     counting.RoundOfFaults();

@@ -61,35 +61,17 @@ TEST_CASE("A later bookmark is refused by its version, and a damaged one is name
   CHECK(copy.machine.texts[1] == "kept");
 }
 
-TEST_CASE("A replica of release 0.1 is answered in the bytes of that release") {
-  TestCopy leader(1, 0);
-  leader.Lead(3);
-  const auto answer = [&](const std::string& ends) {
-    const auto follow = DecodeCopyMessage("\x00"s + std::string(NodeId::kSize, 'n') + ends);
-    REQUIRE(follow.ok());
-    leader.feed->OnFollow(LinkId{1}, std::get<FollowMessage>(*follow), At({}));
-    leader.feed->OnLinkDown(LinkId{1});
-    return EncodeCopyMessage(*leader.feed->Take().back().message);
+TEST_CASE("A peer with another version of the stream is refused, and told from a damaged one") {
+  const auto refusal = [](const std::string& bytes) {
+    const absl::Status status = DecodeCopyMessage(bytes).status();
+    return absl::IsFailedPrecondition(status) ? std::string(status.message()) : "";
   };
-  CHECK(answer("\x01\x03\x01"s) == "\x02\x03\x01"s);
-  CHECK(answer("\x00"s) == "\x03\x03\x03\x01\x01\x00"s);
-}
-
-TEST_CASE("A snapshot in the bytes of release 0.1 replaces all slots") {
-  TestCopy leader(1), replica(2);
-  leader.Lead(1);
-  Connect(replica, leader);
-  REQUIRE(Take(replica, DecodeCopyMessage("\x03\x03\x03\x01\x01\x00"s).value()).ok());
-  CHECK(replica.copy.snapshot().missing().Count() == kSlotCount);
-  CHECK(replica.copy.log().applied() == Position{Epoch{3}, 1});
-}
-
-TEST_CASE("A later stream is told from a damaged one") {
-  CHECK(absl::IsUnimplemented(DecodeCopyMessage("\x3f").status()));
-  const auto follow =
-      DecodeCopyMessage("\x00"s + std::string(NodeId::kSize, 'n') + "\x00\x04\x03 anything"s);
-  REQUIRE(follow.ok());
-  CHECK(std::get<FollowMessage>(*follow).least_version == 3);
+  const std::string follow = "\x00"s + std::string(NodeId::kSize, 'n') + "\x00"s;
+  CHECK(refusal("\x3f").ends_with("upgrade this node"));
+  CHECK(refusal(follow + "\x04\x03 anything"s).ends_with("upgrade this node"));
+  for (const std::string& older : {follow, follow + "\x01\x00"s, "\x02\x03\x01"s})
+    CHECK(refusal(older).ends_with("upgrade it"));
+  CHECK(absl::IsInvalidArgument(DecodeCopyMessage(follow + "\x02\x00"s).status()));
 }
 
 TEST_CASE("Sets of slots are a list, or a bitmap if that is shorter") {

@@ -20,17 +20,12 @@ struct Fixture {
 
   Fixture() { nodes.Replica(8, 1).Replica(9, 1); }
   void Tells(uint8_t node, uint64_t end, uint64_t committed = 0) {
-    FollowMessage follow{TestNode(node), {{Epoch{3}, end}}, kStreamVersion};
+    FollowMessage follow{TestNode(node), {{Epoch{3}, end}}, /*copy=*/node};
     follow.committed = {Epoch{3}, committed};
     check.OnFollow(follow);
   }
   RestartCheck::Decision Judge(bool waited = false) const {
-    return check.Judge({ShardMembers::Of(*nodes.As(1)),
-                        in_sync,
-                        {Epoch{3}, 100},
-                        /*min_copies=*/2,
-                        waited,
-                        yielded});
+    return check.Judge({ShardMembers::Of(*nodes.As(1)), in_sync, {Epoch{3}, 100}, waited, yielded});
   }
   bool yielded = false;
 };
@@ -77,12 +72,13 @@ TEST_CASE("A restarted winner does not give way for ever to a copy that makes no
   CHECK(f.Judge(waited).kind == Verdict::kDamaged);
 }
 
-TEST_CASE("A restarted winner does not wait for ever for a copy that no voter would elect") {
+TEST_CASE(
+    "A restarted winner waits for a recovery beside a further copy that no voter would elect") {
   Fixture f;
   f.nodes.Remove(9);
-  f.check.OnFollow({TestNode(8), {{Epoch{3}, 101}}, kStreamVersion, 0, /*copy=*/77});
+  f.check.OnFollow({TestNode(8), {{Epoch{3}, 101}}, /*copy=*/77});
   CHECK(f.Judge().kind == Verdict::kBehind);
-  CHECK(f.Judge(/*waited=*/true).kind == Verdict::kUnproven);
+  CHECK(f.Judge(/*waited=*/true).kind == Verdict::kWait);
 }
 
 TEST_CASE("A winner that lacks a committed record never leads") {
@@ -97,10 +93,10 @@ TEST_CASE("A copy outside of the in-sync set is no witness") {
   Fixture f;
   f.in_sync.members.pop_back();
   f.nodes.Set(8, Health::kFail);
-  CHECK(f.Judge(/*waited=*/true).kind == Verdict::kWait);  // It could not commit anyway.
+  CHECK(f.Judge(/*waited=*/true).kind == Verdict::kWait);
   f.Tells(9, 50);
   CHECK(f.Judge().kind == Verdict::kWait);
-  CHECK(f.Judge(/*waited=*/true).kind == Verdict::kUnproven);
+  CHECK(f.Judge(/*waited=*/true).kind == Verdict::kWait);
   f.nodes.Set(8, Health::kOnline);
   CHECK(f.Judge(/*waited=*/true).kind == Verdict::kWait);
 }

@@ -444,8 +444,8 @@ TEST_CASE("a group refuses other nodes, their state, their commands, and bad opt
 
 // A service whose processes keep diaries.
 struct Leaders {
-  explicit Leaders(int founder_copies)
-      : all({.founder_copies = founder_copies, .asks = false, .prepare = [this](sim::Site& site) {
+  Leaders()
+      : all({.asks = false, .prepare = [this](sim::Site& site) {
                Diary& diary = diaries[absl::StrCat("n", diaries.size())];
                site.options.service.grants = diary.Handlers();
                site.options.service.on_committed = [this](const Committed& write) {
@@ -480,7 +480,7 @@ struct Leaders {
 };
 
 TEST_CASE("a handover waits for the release, while the leader still takes writes") {
-  Leaders service(GENERATE(0, 3));
+  Leaders service;
   const SlotId slot{7};
   const Name first = service.OwnerOf(slot);
   const uint64_t token = service.all.TokenFor(first, slot).value_or(0);
@@ -502,7 +502,7 @@ TEST_CASE("a handover waits for the release, while the leader still takes writes
 }
 
 TEST_CASE("a leader that is cut off loses its slots, and hears of no write that does not commit") {
-  Leaders service(GENERATE(0, 3));
+  Leaders service;
   const SlotId slot{7};
   const Name first = service.OwnerOf(slot);
   const uint64_t token = service.all.TokenFor(first, slot).value_or(0);
@@ -538,14 +538,14 @@ TEST_CASE("the first tokens of founders are above the floor, like all later ones
     site.options.service.grants.gained = [&](const Grant& grant) { tokens.push_back(grant.token); };
   };
   const int nodes = GENERATE(1, 3);
-  Deployed all({.nodes = nodes, .founder_copies = nodes, .asks = false, .prepare = prepare});
+  Deployed all({.nodes = nodes, .asks = false, .prepare = prepare});
   all.cluster.Advance(Seconds(10));
   REQUIRE_FALSE(tokens.empty());
   CHECK(tokens.front() > 100);  // The simulator's floor is its time in microseconds.
 }
 
 TEST_CASE("a split takes no slot before its release") {
-  Leaders service(0);
+  Leaders service;
   for (auto& [name, diary] : service.diaries) diary.holds_back = true;
   service.all.Grow();
   const auto splits = [&] {

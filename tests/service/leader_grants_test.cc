@@ -6,7 +6,6 @@
 #include <memory>
 #include <vector>
 
-#include "service/single/node_control.h"
 #include "support/catch.h"
 #include "support/view_builder.h"
 
@@ -27,8 +26,8 @@ TEST_CASE("The tokens of committed writes do not shrink when a grant ends betwee
   LeaderGrants grants(context, ledger);
 
   const SlotId slot{150};
-  NodeAssignment assigned(ViewBuilder(1).As(1));
-  assigned.recorded_min_copies = 1;
+  ShardAssignment assigned;
+  assigned.lease = std::make_shared<ServeLease>();
   std::const_pointer_cast<ServeLease>(assigned.lease)->Extend(At(absl::Hours(1)));
   const auto assign = [&](bool owns, uint64_t token) {
     assigned.slots = owns ? SlotSet::Of({slot, slot}) : SlotSet();

@@ -46,11 +46,12 @@ TEST_CASE("three nodes share the primaries, and with three more the shards are s
   CHECK(fleet.CheckHistories() == kFine);
 }
 
-TEST_CASE("the target of a split hands over if its primary reaches no copy of the source") {
+// Returns false if the cut has met no slots on their way, and so has not stalled the source.
+bool SplitStallsAndGoesOn(absl::Duration cut_after) {
   // The only shard is split at once, and the new shard goes to nodes that have no copy yet.
   Deployed::Setup setup{.nodes = 5, .zones = 0, .asks = false};
   setup.service.placement.shards = 1;
-  setup.prepare = [](sim::Site& site) { site.options.copies_with_seeds = 2; };
+  setup.prepare = [](sim::Site& site) { site.options.copies = 2; };
   Deployed fleet(setup);
   const auto shards = [&] { return fleet.service("n0").shards(); };
   // An earlier cut would not stall the source, which keeps its slots until the target answers.
@@ -59,6 +60,7 @@ TEST_CASE("the target of a split hands over if its primary reaches no copy of th
   };
   REQUIRE(fleet.cluster.AdvanceUntil([&] { return std::ranges::any_of(shards(), takes_slots); },
                                      Seconds(10)));
+  fleet.cluster.Advance(cut_after);
   const size_t at = takes_slots(shards()[0]) ? 0 : 1;
   const placement::Shard target = shards()[at], source = shards()[1 - at];
   const Name primary = fleet.MachineOf(target.primary);
@@ -67,7 +69,7 @@ TEST_CASE("the target of a split hands over if its primary reaches no copy of th
     fleet.cluster.SetFaults(fleet.MachineOf(copy.node), primary, {.cut = true});
     fleet.cluster.SetFaults(primary, fleet.MachineOf(copy.node), {.cut = true});
   }
-  CHECK(fleet.Within(Seconds(10), [&] { return fleet.Said("stands still"); }));
+  if (!fleet.Within(Seconds(10), [&] { return fleet.Said("stands still"); })) return false;
   // The slots that were on their way arrive. The others stay at the source for as long as the
   // source suspects a copy of the target.
   const auto has_gained = [&](const placement::Shard& shard) {
@@ -75,6 +77,16 @@ TEST_CASE("the target of a split hands over if its primary reaches no copy of th
            shard.slots.Count() > target.slots.Count();
   };
   CHECK(fleet.Within(Seconds(5), [&] { return std::ranges::any_of(shards(), has_gained); }));
+  return true;
+}
+
+TEST_CASE("the target of a split hands over if its primary reaches no copy of the source") {
+  // A batch of slots is on its way for a few milliseconds.
+  absl::Duration cut_after;
+  while (!SplitStallsAndGoesOn(cut_after)) {
+    cut_after += absl::Milliseconds(2);
+    REQUIRE(cut_after < absl::Milliseconds(30));
+  }
 }
 
 TEST_CASE("a copy that has moved is evicted only after its primary has left it out of the set") {
@@ -199,24 +211,6 @@ TEST_CASE("a node that yields leads nothing while another can, and gets its shar
   CHECK(CountLed(fleet, "n1", "n0") == 2);
   CHECK(Holders(fleet, "n0") == before);
   CHECK(fleet.unknown == 0);
-  CHECK(fleet.CheckHistories() == kFine);
-}
-
-TEST_CASE("a node forgets a dead node that it has followed since the founding") {
-  Deployed fleet({});
-  REQUIRE(fleet.Settle() == kFine);
-  const std::vector<Name> names = fleet.cluster.names();
-  const auto primary_of = [&](const Name& name) { return fleet.View(name)->self().primary; };
-  const auto follower =
-      std::ranges::find_if(names, [&](const Name& name) { return primary_of(name).has_value(); });
-  REQUIRE(follower != names.end());
-  const NodeId dead = primary_of(*follower).value_or(NodeId());
-  fleet.cluster.Crash(fleet.cluster.NameOf(dead));
-  fleet.cluster.Advance(Seconds(3));
-  Node& node = fleet.cluster.node(*follower);
-  CHECK(node.Forget(dead) == absl::OkStatus());
-  CHECK(fleet.Within(Seconds(10), [&] { return node.view()->Find(dead) == nullptr; }));
-  CHECK(fleet.TakesWrites());
   CHECK(fleet.CheckHistories() == kFine);
 }
 
@@ -351,7 +345,7 @@ TEST_CASE("data that may be the last of its shard is kept after the loss of the 
 }
 
 TEST_CASE("a node without a lease does not say that it leads") {
-  Deployed all({.founder_copies = GENERATE(0, 3)});
+  Deployed all({});
   REQUIRE(all.Settle() == kFine);
   Name leader;
   for (const Name& name : all.cluster.names()) {
@@ -413,10 +407,9 @@ TEST_CASE("a recovery waits for a survivor that is still opening its copies") {
   CHECK(survivor.Recover(plan) == absl::OkStatus());
 }
 
-TEST_CASE("a service with many shards moves no single slots, and checks its options") {
+TEST_CASE("a service takes no slots by hand, and checks its options") {
   Deployed fleet({.nodes = 1});
   REQUIRE(fleet.Settle() == kFine);
-  CHECK(absl::IsFailedPrecondition(fleet.service("n0").MoveSlots({}, fleet.cluster.IdOf("n0"))));
   REQUIRE(fleet.cluster.node("n0").AddSlots(SlotSet::Of({SlotId{0}, SlotId{0}})).ok());
   fleet.cluster.Advance(Seconds(1));
   CHECK(fleet.Said("places its slots by itself"));

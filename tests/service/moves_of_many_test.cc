@@ -37,17 +37,14 @@ struct ManySlots : MovingSlots {
 TEST_CASE("Thousands of small slots move in a few batches") {
   ManySlots f(2048);
   f.source.Write("small", SlotId{2000});
-  int claims = 0, marks = 0;
+  int claims = 0;
   for (int round = 0; !f.done(); ++round) {
     REQUIRE(round < 60);
     const int owned = f.nodes.slots().CountOf(TestNode(2));
-    const size_t marked = f.nodes.open_slots->Count();
     f.Round();
     claims += f.nodes.slots().CountOf(TestNode(2)) != owned ? 1 : 0;
-    marks += f.nodes.open_slots->Count() != marked ? 1 : 0;
   }
   CHECK(claims <= 7);
-  CHECK(marks <= 7);
   CHECK(f.Count<PartsMessage>() <= 7);
   CHECK(f.target.copy.ledger().taken() == f.slots);
   CHECK(f.target.machine.texts[2000] == "small");
@@ -88,18 +85,17 @@ TEST_CASE("Small slots get through to a target that has room for only a part of 
 TEST_CASE("Many slots that were taken together are claimed together, unless that takes long") {
   MovingSlots f;
   const auto claim = [&](uint64_t safe, int64_t ms) {
-    f.target.moves->Advance(NodeAssignment(f.nodes.As(2)), safe, /*leased=*/true,
-                            At(absl::Milliseconds(ms)));
+    f.target.moves->Advance(f.As(2), safe, /*leased=*/true, At(absl::Milliseconds(ms)));
     return f.target.moves->Take().claim.value_or(SlotSet()).Count();
   };
   const int count = GENERATE(16, 17);
   for (SlotId slot{110}; slot.value < 110 + count; ++slot.value) {
     const OfferMessage offer{slot, 1, OfferMessage::Stage::kEmpty, {}};
-    f.target.moves->arrivals.OnOffer(LinkId{9}, offer, NodeAssignment(f.nodes.As(2)), true, At({}));
+    f.target.moves->arrivals.OnOffer(LinkId{9}, offer, f.As(2), At({}));
   }
   CHECK(claim(f.target.end() - 1, 0) == (count == 16 ? 15 : 0));
   SECTION("in time") { CHECK(claim(f.target.end(), 1) == count); }
-  SECTION("late") { CHECK(claim(f.target.end() - 1, 20) == (count == 16 ? 0 : 16)); }
+  SECTION("late") { CHECK(claim(f.target.end() - 1, 20) == count - 1); }
 }
 
 // As the format says, from one slot after the other.

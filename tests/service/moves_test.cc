@@ -262,9 +262,8 @@ TEST_CASE("A leader that was replaced does not disturb the copy of its successor
   f.Plan();
   REQUIRE(f.RunUntil([&] { return !f.source.serves(); }));
   const Position old{Epoch{1}, 1};
-  const auto view = f.nodes.As(2);
-  f.target.moves->arrivals.OnParts(LinkId{1001}, {{{kSlot, 1, 1, {}, old, "old"}}},
-                                   NodeAssignment(view), At(f.now));
+  f.target.moves->arrivals.OnParts(LinkId{1001}, {{{kSlot, 1, 1, {}, old, "old"}}}, f.As(2),
+                                   At(f.now));
   CHECK(f.target.text() == "data");
 }
 
@@ -381,7 +380,7 @@ TEST_CASE("A move can be called off until the slot was handed off, and the targe
   CHECK(f.source.entry()->state == State::kHandedOff);
 }
 
-TEST_CASE("A slot that an operator gives to the target while it comes begins without data there") {
+TEST_CASE("A slot that a recovery gives to the target while it comes begins without data there") {
   Fixture f;
   f.target.safe = f.target.end();
   f.Plan();
@@ -427,6 +426,52 @@ TEST_CASE("A slot that cannot be copied harms no copy, also after its hand-off")
   if (!handed_off) f.Plan();
   CHECK(f.RunUntilGone());
   CHECK(f.target.text() == "data");
+}
+
+TEST_CASE("A slot stays while the other shard has too few copies to take it") {
+  Fixture f;
+  f.min_copies = 2;
+  f.Plan();
+  for (int i = 0; i < 10; ++i) f.Round();
+  CHECK(f.source.serves());
+  f.online = 2;
+  CHECK(f.RunUntilGone());
+}
+
+TEST_CASE("A slot that waits for a lost shard is served again once it is exported no more") {
+  Fixture f;
+  f.Plan();
+  REQUIRE(f.RunUntil([&] { return !f.source.serves(); }));
+  f.nodes[2].health = Health::kFail;
+  CHECK_FALSE(f.RunUntil([&] { return f.source.serves(); }));
+  f.exports = false;
+  CHECK(f.RunUntil([&] { return f.source.serves(); }));
+  // A late answer drops nothing.
+  f.source.moves->departures.OnTaken(LinkId{1001}, {kSlot, 1});
+  f.Round();
+  CHECK(f.source.text() == "data");
+}
+
+TEST_CASE("Slots that wait for a lost shard do not keep others from going elsewhere") {
+  Fixture f;
+  f.source.machine.piece_bytes = 60000;
+  for (uint16_t slot = 110; slot < 130; ++slot) {
+    f.source.machine.texts[slot] = std::string(size_t{64} << 10, 'x');
+    f.Plan(SlotId{slot});
+  }
+  f.lost = [](const CopyMessage& message) {
+    const auto* offer = std::get_if<OfferMessage>(&message);
+    return offer != nullptr && offer->stage != OfferMessage::Stage::kPlanned;
+  };
+  const SlotLedger& ledger = f.source.copy.ledger();
+  for (int i = 0; i < 10; ++i) f.Round();
+  CHECK(ledger.handed_off().size() == 16);  // Nobody serves these.
+  CHECK(ledger.leaving().size() == 4);
+  f.lost = [](const CopyMessage&) { return false; };
+  f.nodes[2].health = Health::kFail;
+  f.Plan(kSlot, 1, 3);
+  CHECK(f.RunUntilGone());
+  CHECK(f.Owns(f.third));
 }
 
 TEST_CASE("A ledger is the same after it was written and read, and refuses what is none") {

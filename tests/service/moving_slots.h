@@ -17,7 +17,6 @@
 #include "service/copy/shard_copy.h"
 #include "service/copy/slot_ledger.h"
 #include "service/moves/slot_moves.h"
-#include "service/single/node_control.h"
 #include "service/text_machine.h"
 #include "support/catch.h"
 #include "support/view_builder.h"
@@ -40,10 +39,9 @@ struct TestLeader {
     Lead(name);
   }
   // In this node, or in a successor with the same log.
-  void Lead(uint64_t term, int min_copies = 1) {
+  void Lead(uint64_t term) {
     REQUIRE(copy.Lead(Epoch{term}));
-    moves.emplace(
-        &copy, [this] { return LinkId{name * 1000u + ++links}; }, min_copies);
+    moves.emplace(&copy, [this] { return LinkId{name * 1000u + ++links}; });
   }
   std::string Write(const std::string& text, SlotId slot = kSlot) {
     return copy.Execute(slot, text).value();
@@ -70,14 +68,41 @@ struct MovingSlots {
   std::function<bool(const CopyMessage&)> lost = [](const CopyMessage&) { return false; };
   std::vector<CopyMessage> sent;
   absl::Duration now;
+  uint64_t version = 0;
+  int min_copies = 1, online = 1;  // Of each shard.
+  bool exports = true;
 
   MovingSlots() {
     for (uint8_t n : {1, 2, 3, 4}) nodes[n].client = {"10.0.0.1", n};
-    nodes.open_slots = std::make_shared<OpenSlots>();
     source.Write("data");
   }
   void Plan(SlotId slot = kSlot, uint8_t from = 1, uint8_t to = 2) {
     leaders[from - 1].copy.Write(Record::Kind::kPlan, {}, EncodePlan(Only(slot), TestShard(to)));
+  }
+  // What the metadata would say to a leader. It exports each slot whose move the log has planned.
+  ShardAssignment As(uint8_t name) {
+    ShardAssignment assigned;
+    const auto view = nodes.As(name);
+    static_cast<ShardMembers&>(assigned) = ShardMembers::Of(*view);
+    assigned.version = ++version;
+    assigned.recorded_min_copies = min_copies;
+    assigned.copies = {view, &view->copies()};
+    assigned.lease = std::make_shared<ServeLease>();
+    assigned.slots = view->slots().SlotsOf(TestNode(name));
+    assigned.slot_count = assigned.slots.Count();
+    const SlotLedger& ledger = leaders[name - 1].copy.ledger();
+    for (const TestLeader& leader : leaders) {
+      const NodeView& node = nodes[leader.name];
+      const bool lives = node.health != Health::kFail;
+      assigned.relatives.push_back({node.shard, view->slots().SlotsOf(node.id), node.id,
+                                    node.client, node.health, lives, lives ? online : 0});
+      record::Export& exported = assigned.exports.emplace_back(node.shard);
+      assigned.slots.ForEach([&](SlotId slot) {
+        const std::optional<SlotLedger::Entry> entry = ledger.Find(slot);
+        if (exports && entry && entry->peer == node.shard) exported.slots.Add(slot);
+      });
+    }
+    return assigned;
   }
   void HangUp(LinkId link) {
     const auto [from, to] = ends.at(link);
@@ -92,7 +117,7 @@ struct MovingSlots {
     for (TestLeader& leader : leaders) {
       const auto view = nodes.As(leader.name);
       if (view->self().health == Health::kFail) continue;
-      leader.moves->Advance(NodeAssignment(view), leader.safe.value_or(leader.end()),
+      leader.moves->Advance(As(leader.name), leader.safe.value_or(leader.end()),
                             /*leased=*/true, At(now));
       MoveEffects effects = leader.moves->Take();
       for (const LinkId link : effects.hang_up) HangUp(link);
@@ -102,9 +127,6 @@ struct MovingSlots {
           leader.moves->departures.targets().OnLinkUp(dial.link);
         }
       }
-      for (const auto& [slots, to] : effects.mark) {
-        nodes.open_slots->Open(slots, {SlotMigration::kExporting, to});
-      }
       if (effects.claim) nodes.slots().Bind(*effects.claim, TestNode(leader.name));
       for (const auto& [link, message] : effects.send) Carry(leader, link, message);
     }
@@ -113,14 +135,13 @@ struct MovingSlots {
     sent.push_back(message);
     const auto [dialled, answers] = ends.at(link);
     SlotMoves& to = *leaders[dialled == from.name - 1 ? answers : dialled].moves;
-    const auto view =
-        nodes.As(static_cast<uint8_t>(dialled == from.name - 1 ? answers + 1 : dialled + 1));
-    if (view->self().health == Health::kFail || lost(message)) return;
+    const auto name = static_cast<uint8_t>(dialled == from.name - 1 ? answers + 1 : dialled + 1);
+    if (nodes[name].health == Health::kFail || lost(message)) return;
     const CopyMessage arrived = DecodeCopyMessage(EncodeCopyMessage(message)).value();
     if (const auto* offer = std::get_if<OfferMessage>(&arrived)) {
-      to.arrivals.OnOffer(link, *offer, NodeAssignment(view), /*leased=*/true, At(now));
+      to.arrivals.OnOffer(link, *offer, As(name), At(now));
     } else if (const auto* parts = std::get_if<PartsMessage>(&arrived)) {
-      to.arrivals.OnParts(link, *parts, NodeAssignment(view), At(now));
+      to.arrivals.OnParts(link, *parts, As(name), At(now));
     } else if (const auto* has = std::get_if<HasMessage>(&arrived)) {
       to.departures.OnHas(link, *has);
     } else if (const auto* confirm = std::get_if<ConfirmMessage>(&arrived)) {

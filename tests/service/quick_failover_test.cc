@@ -10,7 +10,6 @@
 #include <variant>
 
 #include "clusterkit/sim/campaign.h"
-#include "clusterkit/sim/service_workload.h"
 #include "service/deployed.h"
 #include "service/text_machine.h"
 #include "support/catch.h"
@@ -196,51 +195,22 @@ TEST_CASE("a node that pauses again and again is given more time, until it has c
   CHECK(is_accused());
 }
 
-// Counts the records of each slot, so that a stale read or a lost write shows.
-struct Tally : TextMachine {
-  absl::StatusOr<std::string> Apply(const Change& record) override {
-    std::string& text = texts[record.slot.value];
-    return text = std::to_string(text.empty() ? 1 : std::stoi(text) + 1);
-  }
-};
-
-sim::RunResult Run(const sim::FaultScript& script, uint32_t writes_per_mille) {
-  sim::ServiceUnderTest service;
-  service.machine = [] { return std::make_unique<Tally>(); };
-  service.request = [writes_per_mille](Rng& rng) {
-    const SlotId slot{static_cast<uint16_t>(rng.Below(4) * 5000)};
-    return sim::ServiceUnderTest::Request{slot, rng.Chance(writes_per_mille), "x"};
-  };
-  service.moves = writes_per_mille > 0;
-  sim::RunResult result = sim::RunScript(script, {.workload = sim::RunService(service)});
-  for (const sim::Violation& violation : result.violations)
-    FAIL_CHECK(violation.rule << ": " << violation.text << "\n" << sim::FormatScript(script));
-  return result;
-}
-
-TEST_CASE("with one shard in each process, reads go on soon after any copy falls silent") {
-  // Of two copies neither can be spared.
-  const auto [replicas, silent] =
-      GENERATE(table<int, std::string>({{2, "p1"}, {2, "r1"}, {1, "r1"}}));
-  const auto script = sim::ParseScript(absl::StrCat(
-      "cluster seed=1 primaries=1 replicas=", replicas,
-      " voting=always safe-writes=on min-copies=2"
-      " node-timeout=15s\n+0s service unattended\n+3s pause ",
-      silent, "\n+3100ms service expect\n+4200ms service check\n+5s resume ", silent, "\n"));
-  REQUIRE(script.ok());
-  CHECK(Run(*script, /*writes_per_mille=*/0).violations.empty());
-}
-
-TEST_CASE("a service with confirmed reads stays linearizable under random faults") {
-  const SeedRange seeds = SeedsToRun(11);
-  for (uint64_t seed = seeds.first; seed <= seeds.last; ++seed) {
-    INFO("repeat with CLUSTERKIT_SEEDS=" << seed << "-" << seed);
-    sim::FaultScript script = sim::DrawServiceScript(seed);
-    script.cluster += " quick-detection=on";
-    // The scripts of bad days have deadlines that rest on their own timeout.
-    if (seed % 2 == 0) script.cluster += " node-timeout=4s";
-    CHECK(Run(script, /*writes_per_mille=*/400).violations.empty());
-  }
+TEST_CASE("reads go on soon after any copy falls silent, also if none can be spared") {
+  Deployed::Setup setup{.nodes = GENERATE(2, 3), .asks = false};
+  setup.node.node_timeout = absl::Seconds(15);
+  setup.node.quick_detection = true;
+  Deployed nodes(setup);
+  REQUIRE(nodes.Within(absl::Seconds(60), [&] { return sim::WhyNotAtRest(nodes).empty(); }));
+  // Two nodes have one voter, without which no primary has a lease.
+  const std::vector<placement::Shard> shards = nodes.service("n0").shards();
+  const placement::Shard shard = *std::ranges::find_if(
+      shards, [&](const placement::Shard& one) { return nodes.View("n0")->IsVoter(one.primary); });
+  const Name primary = nodes.MachineOf(shard.primary);
+  nodes.cluster.Pause(primary == "n0" ? "n1" : "n0");
+  std::optional<Outcome::Kind> kind;
+  nodes.service(primary).Read(shard.slots.Ranges().at(0).first, kCount, Safety::kSafe,
+                              [&](const Outcome& outcome) { kind = outcome.kind; });
+  CHECK(nodes.Within(absl::Milliseconds(1200), [&] { return kind == Outcome::Kind::kDone; }));
 }
 
 }  // namespace

@@ -259,29 +259,6 @@ TEST_CASE("A replica shows no data that has expired") {
   CHECK(all.Nearby(Seconds(10), Seconds(3)).empty());
 }
 
-TEST_CASE("A replica that has not heard of a move does not answer for the slot that it dropped") {
-  Readers all({.nodes = 6, .zones = 6, .founder_copies = 3});
-  const std::shared_ptr<const ClusterView> view = all.View("n0");
-  const NodeId source = view->OwnerOf(Readers::kSlot)->id;
-  Name replica;
-  for (const auto& node : view->nodes()) {
-    if (node->primary == source) replica = all.MachineOf(node->id);
-  }
-  all.Connect(replica);
-  CHECK(all.Write("a") == "a");
-  const uint64_t before = all.ReadsAt(replica);
-  CHECK(all.Nearby(Seconds(10)) == "a");
-  CHECK(all.ReadsAt(replica) == before + 1);
-  all.cluster.AddFrameSink([replica](const auto& frame) { return frame.to != replica; });
-  Service& service = all.service(all.MachineOf(source));
-  REQUIRE(service
-              .MoveSlots(SlotSet::Of({Readers::kSlot, Readers::kSlot}),
-                         view->OwnerOf(SlotId{kSlotCount - 1})->id)
-              .ok());
-  for (int i = 0; i < 30; ++i) CHECK(all.Nearby(Seconds(10), Seconds(1)) == "a");
-  CHECK(service.status().slots_to_move == 0);
-}
-
 TEST_CASE("A primary that was replaced unawares proves nothing to its replica") {
   Readers all({.nodes = 5, .zones = 5});
   const Name primary = all.Primary();

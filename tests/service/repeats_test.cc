@@ -125,19 +125,6 @@ TEST_CASE("An empty slot takes the horizon along") {
   CHECK(f.target.copy.machine().requests().marks() == Watermarks{50, 40});
 }
 
-TEST_CASE("The first slot of a shard is offered as empty also by the source's next leader") {
-  MovingSlots f;
-  f.source.machine.texts.clear();
-  REQUIRE(f.source.copy.Execute(kSlot, "", {RecordHeader::Form::kTimed, 9, KeyOf(1)}).ok());
-  f.Plan();
-  f.source.copy.Write(Record::Kind::kHandOff, kSlot, EncodeMove(0));
-  f.nodes.slots().Bind(Only(kSlot), TestNode(2));
-  f.source.Lead(9);
-  for (int i = 0; i < 5; ++i) f.Round();
-  CHECK(f.target.copy.ledger().taken().Contains(kSlot));
-  CHECK(Knows(f.target.copy, kSlot, KeyOf(1)) == Known::kTooOld);
-}
-
 TEST_CASE("A follower has the watermarks of its shard from the first record on") {
   TestCopy leader(1), replica(2);
   leader.copy.Adopt();

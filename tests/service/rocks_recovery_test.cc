@@ -377,8 +377,10 @@ TEST_CASE("A database whose folder cannot be renamed is set aside whole, also ac
 TEST_CASE("A single shard's database still counts as stored while it is partly set aside") {
   Node node;
   fs::create_directories(node.options.path + "/damaged-unfinished");
-  node.Start();
-  CHECK(node.stores->Stored().value() == std::vector{ShardId(), node.shard});
+  const auto stores = RocksStore::ForEachShard(
+      node.options, [](SlotData&, std::string_view) { return ""; },
+      [](const SlotData&, std::string_view) { return ""; });
+  CHECK(stores->Stored().value() == std::vector{ShardId()});
 }
 
 TEST_CASE("Of two damaged folders the one with the furthest history is salvaged") {

@@ -328,10 +328,28 @@ TEST_CASE("Shards share a database but no data, and each is found again until it
   CHECK(f.Restart() == std::vector<ShardId>{f.two});
   CHECK(f.Read(f.one).empty());
   CHECK(f.Read(f.two) == "b=2 after b=2");
+}
 
-  f.Write(ShardId(), "d=4");
-  CHECK(fs::exists(f.dir.path() + "/store/CURRENT"));
-  CHECK(f.Restart() == std::vector<ShardId>{ShardId(), f.one, f.two});
+TEST_CASE(
+    "The database of a former single shard is read from a copy, with its log wherever it is") {
+  TempDir dir;
+  RocksOptions options{.path = dir.path() + "/store"};
+  const std::string logs = dir.path() + GENERATE("", "/logs", "/store/logs");
+  options.configure = [&](::rocksdb::Options& rocks) { rocks.wal_dir = logs; };
+  fs::create_directories(logs);
+  {
+    const auto store = RocksStore::Open(options, SetOrDelete, ListFrom).value();
+    REQUIRE(store->Apply({SlotId{7}, "a=1", "applied"}).ok());
+    REQUIRE(store->Sync("synced")().ok());
+  }
+  const auto stores = RocksStore::ForEachShard(options, SetOrDelete, ListFrom);
+  REQUIRE(stores->Stored().value() == std::vector{ShardId()});
+  for (int start = 0; start < 2; ++start) {
+    const std::unique_ptr<StateMachine> store = stores->Open(ShardId()).value();
+    CHECK(store->Read(SlotId{7}, "").value() == "a=1 ");
+    REQUIRE(store->Apply({SlotId{7}, "b=2", "applied"}).ok());
+    REQUIRE(store->Sync("later")().ok());
+  }
 }
 
 // Writes to the open files with this ending then fail with ENOSPC.

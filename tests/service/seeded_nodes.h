@@ -19,7 +19,7 @@ namespace clusterkit::deployment_test {
 // NOLINTNEXTLINE(bugprone-throwing-static-initialization): a test may end without memory.
 inline const std::vector<Name> kThree = {"a", "b", "c"};
 
-// Each machine has one shard, and seeds of its own.
+// Each machine has seeds of its own.
 struct SeededNodes : Deployed {
   explicit SeededNodes(uint64_t seed = 1) : Deployed({.seed = seed, .nodes = 0, .asks = false}) {
     cluster.AddRecordSink([this](const Name& /*name*/, const RecordEvent& event) {
@@ -36,9 +36,10 @@ struct SeededNodes : Deployed {
         expect > 0 ? expect : static_cast<int>(std::set(seeds.begin(), seeds.end()).size());
     options.bootstrap = BootstrapMode::kAutomatic;
     options.zone = zone;
-    REQUIRE(Add(name, options, [](sim::Site& site) { site.has_room = false; }).ok());
+    options.service.placement = {.shards = 2, .replace_after = absl::Seconds(5)};
+    REQUIRE(Add(name, options).ok());
   }
-  // Whether all nodes that run become ready members of one cluster, with the same owners of slots.
+  // Whether all nodes that run become ready members of one cluster, with the same primaries.
   bool BecomesWhole(absl::Duration limit = absl::Seconds(30)) {
     const auto whole = [this] {
       std::set<std::vector<NodeId>> owners;
@@ -46,7 +47,7 @@ struct SeededNodes : Deployed {
         const auto view = View(name);
         if (view->record() == nullptr || !service(name).status().ready) return false;
         std::vector<NodeId> ids;
-        for (const NodeView* owner : view->slot_owners()) ids.push_back(owner->id);
+        for (const placement::Shard& shard : service(name).shards()) ids.push_back(shard.primary);
         owners.insert(ids);
       }
       return owners.size() == 1;
@@ -81,10 +82,12 @@ inline void AddThree(SeededNodes& nodes) {
   for (const Name& name : kThree) nodes.Seed(name, kThree);
 }
 
-// Empty if no node owns slots by its own view.
+// Empty if no node is the primary of a shard by its own view.
 inline Name FirstOwner(SeededNodes& nodes) {
-  for (const Name& name : nodes.cluster.names()) {
-    if (nodes.cluster.Running(name) && nodes.View(name)->self().slot_count > 0) return name;
+  for (const Name& name : nodes.Running()) {
+    if (std::ranges::contains(nodes.service(name).shards(), nodes.cluster.IdOf(name),
+                              &placement::Shard::primary))
+      return name;
   }
   return "";
 }

@@ -11,7 +11,7 @@
 
 #include "absl/strings/match.h"
 #include "absl/strings/str_cat.h"
-#include "node/bootstrap/seed_joining.h"
+#include "node/bootstrap/seeds.h"
 #include "service/seeded_nodes.h"
 #include "support/catch.h"
 #include "support/seeds.h"
@@ -32,8 +32,7 @@ TEST_CASE("A founding waits for distinct nodes, and says so") {
   CHECK(absl::StrContains(nodes.site("a").notices, "no address for c"));
   nodes.Seed("c", {"b"});
   REQUIRE(nodes.BecomesWhole());
-  CHECK(nodes.View("a")->slot_owners().size() == 1);
-  CHECK(nodes.View("a")->record()->min_copies == 2);
+  CHECK(nodes.service("a").Report().policy.min_copies == 2);
   CHECK_FALSE(nodes.Write().empty());
   const Options& options = nodes.cluster.node("a").options();
   NodeDetails details = options.details;
@@ -66,8 +65,7 @@ TEST_CASE("One node takes safe writes, and the copies needed rise with a second 
   nodes.Seed("a", {"a"});
   REQUIRE(nodes.Write().starts_with("<1>"));
   nodes.Seed("b", {"a"});
-  REQUIRE(nodes.cluster.AdvanceUntil([&] { return nodes.View("a")->record()->min_copies == 2; },
-                                     Seconds(10)));
+  REQUIRE(nodes.Within(Seconds(20), [&] { return sim::WhyNotAtRest(nodes).empty(); }));
   nodes.cluster.Crash("b");
   CHECK(nodes.Write(SlotId{0}, 15).empty());
   nodes.Seed("c", {"a"});
@@ -76,25 +74,21 @@ TEST_CASE("One node takes safe writes, and the copies needed rise with a second 
 
 TEST_CASE("Copies of a shard are in different zones, also those of nodes that come together") {
   SeededNodes nodes;
-  const auto check_zones = [&](size_t copies) {
-    REQUIRE(nodes.BecomesWhole());
-    std::map<ShardId, std::multiset<std::string>> zones;
-    for (const auto view = nodes.View("x0"); const auto& node : view->nodes()) {
-      zones[node->shard].insert(node->details.metadata.at(NodeDetails::kZone));
-    }
-    REQUIRE(zones.size() == 2);
-    for (const auto& [shard, own] : zones) {
-      CHECK(own.size() == copies);
-      CHECK(std::set(own.begin(), own.end()).size() == copies);
+  const auto check_zones = [&] {
+    REQUIRE(nodes.Within(Seconds(60), [&] { return sim::WhyNotAtRest(nodes).empty(); }));
+    for (const placement::Shard& shard : nodes.service("x0").shards()) {
+      std::set<char> zones;
+      for (const placement::Copy& copy : shard.copies) zones.insert(nodes.MachineOf(copy.node)[0]);
+      CHECK(zones.size() == 3);
     }
   };
   for (const char* name : {"x0", "y0", "z0", "z1", "x1", "y1"}) {
     nodes.Seed(name, {"all"}, 6, std::string(name, 1));
   }
-  check_zones(3);
+  check_zones();
   for (const char* name : {"v0", "v1", "w0", "w1"})
     nodes.Seed(name, {"y1"}, 0, std::string(name, 1));
-  check_zones(5);
+  check_zones();
 }
 
 TEST_CASE("A sole seed that has lost its disk begins nothing, and rejoins with more seeds") {
@@ -147,7 +141,7 @@ TEST_CASE("The proposer is lost before the record, or the primary after it, and 
   AddThree(nodes);
   const bool after = GENERATE(false, true);
   AdvanceFinelyUntil(
-      nodes, [&] { return after ? nodes.clusters.size() == 1 : !FirstSealed(nodes).empty(); });
+      nodes, [&] { return after ? !FirstOwner(nodes).empty() : !FirstSealed(nodes).empty(); });
   nodes.cluster.Advance(after ? Milliseconds(2) : absl::Microseconds(150));
   const Name owner = after ? FirstOwner(nodes) : FirstSealed(nodes);
   nodes.Wipe(owner);
@@ -155,7 +149,7 @@ TEST_CASE("The proposer is lost before the record, or the primary after it, and 
   nodes.Restart(owner);
   REQUIRE(nodes.BecomesWhole(Seconds(10)));
   CHECK_FALSE(nodes.Write().empty());
-  CHECK_FALSE(nodes.View(FirstOwner(nodes))->copies().agreed.tainted);
+  CHECK(std::ranges::none_of(nodes.service("a").Report().shards, &ServiceReport::Shard::tainted));
   CHECK(nodes.clusters.size() == 1);
 }
 
@@ -164,10 +158,14 @@ TEST_CASE("A new node does not replace the lost copies of a shard that has had s
   for (const char* name : {"a", "b", "c", "d", "e", "f"}) nodes.Seed(name, {"all"}, 6);
   REQUIRE(nodes.BecomesWhole());
   const std::string written = nodes.Write();
-  const ShardId shard = nodes.View("a")->OwnerOf(SlotId{0})->shard;
+  REQUIRE(nodes.Within(Seconds(60), [&] { return sim::WhyNotAtRest(nodes).empty(); }));
+  nodes.service("a").PauseCluster(true);  // So that no copy is replaced meanwhile.
+  nodes.cluster.Advance(Seconds(1));
   std::vector<Name> lost;
-  for (const Name& name : nodes.cluster.names()) {
-    if (nodes.View(name)->self().shard == shard) lost.push_back(name);
+  for (const placement::Shard& shard : nodes.service("a").shards()) {
+    for (const placement::Copy& copy : shard.copies) {
+      if (shard.slots.Contains(SlotId{0})) lost.push_back(nodes.MachineOf(copy.node));
+    }
   }
   // One after the other, so that the voters are replaced.
   for (const Name& name : lost) {
@@ -175,9 +173,9 @@ TEST_CASE("A new node does not replace the lost copies of a shard that has had s
     nodes.cluster.Advance(Seconds(3));
   }
   nodes.Seed("k", {"all"}, 6);
-  nodes.cluster.Advance(Seconds(8));
-  CHECK(nodes.View("k")->self().shard == shard);
-  CHECK(nodes.View("k")->self().role == Role::kReplica);
+  nodes.cluster.Advance(Seconds(2));
+  nodes.service("k").PauseCluster(false);
+  CHECK(nodes.Write().empty());
   for (const Name& name : lost) nodes.Restart(name);
   CHECK(nodes.Write().starts_with(written));
 }
@@ -269,9 +267,11 @@ TEST_CASE("More founders than a name may have addresses find each other") {
 TEST_CASE("No founder owns a slot before the first metadata") {
   SeededNodes nodes;
   AddThree(nodes);
-  AdvanceFinelyUntil(nodes, [&] { return !FirstOwner(nodes).empty(); });
-  REQUIRE(nodes.View(FirstOwner(nodes))->record() != nullptr);
-  CHECK(nodes.View(FirstOwner(nodes))->record()->version == 2);
+  const auto owns = [&](const Name& name) { return nodes.View(name)->self().slot_count > 0; };
+  AdvanceFinelyUntil(nodes, [&] { return std::ranges::any_of(kThree, owns); });
+  const auto owner = std::ranges::find_if(kThree, owns);
+  REQUIRE((owner != kThree.end() && nodes.View(*owner)->record() != nullptr));
+  CHECK(nodes.View(*owner)->record()->version == 2);
 }
 
 TEST_CASE("Two clusters of a service stay apart, and each knows which is the elder") {
@@ -322,18 +322,24 @@ TEST_CASE("Nodes that were never admitted forget a cluster that is gone, and fou
 TEST_CASE("Founders say so if they differ in their copies") {
   SeededNodes nodes;
   AddThree(nodes);
-  nodes.site("b").options.copies_with_seeds = 2;
+  nodes.site("b").options.copies = 2;
   nodes.Restart("b");
   nodes.cluster.Advance(Seconds(4));
   CHECK(absl::StrContains(nodes.site("a").notices, "start all nodes with the same --copies"));
 }
 
 TEST_CASE("Join refuses what cannot work, and uses a bounded number of addresses") {
-  SeededNodes nodes;
-  nodes.Seed("a", {});
-  nodes.cluster.Advance(Milliseconds(1));
-  Service& service = nodes.service("a");
-  Node& node = nodes.cluster.node("a");
+  sim::Cluster cluster(/*seed=*/1, Options::Loopback());
+  const auto with_safe_writes = [](Options& options) {
+    options.safe_writes = true;
+    options.voting = Voting::kAlways;
+  };
+  REQUIRE(cluster.AddNode("a", {.adjust = with_safe_writes, .disk = {}}).ok());
+  Node& node = cluster.node("a");
+  InMemory<TextMachine> machines;
+  const std::unique_ptr<Transport> copies = cluster.NewTransport("a");
+  Service service({}, machines, {copies.get(), cluster.ClockOf("a"), [](const auto&) {}, 1});
+  REQUIRE(service.Start(&node, node.options().client).ok());
   Service::Seeds seeds{{{"many", 1}}};
   const size_t addresses = Service::Seeds::kMaxAddresses + GENERATE(0, 1);
   seeds.look_up = [&](const Endpoint&, const Service::Seeds::Found& found) {
@@ -345,24 +351,22 @@ TEST_CASE("Join refuses what cannot work, and uses a bounded number of addresses
   CHECK(absl::IsInvalidArgument(service.Join({seeds.buses, /*expect=*/-1})));
   CHECK(absl::IsInvalidArgument(service.Join({seeds.buses, 1, /*copies=*/0})));
   const Options usual = node.options();
-  Options full = usual, voteless = usual;
-  for (size_t i = 0; full.details.metadata.size() < NodeDetails::kMaxPairs; ++i)
-    full.details.metadata[absl::StrCat(i)] = "";
+  Options voteless = usual;
   voteless.voting = Voting::kWithSlots;
-  for (const Options& options : {full, voteless}) {
-    REQUIRE(node.Reconfigure(options).ok());
-    CHECK_FALSE(service.Join(seeds).ok());
-    CHECK_FALSE(node.options().min_copies_rises);
-  }
+  REQUIRE(node.Reconfigure(voteless).ok());
+  CHECK_FALSE(service.Join(seeds).ok());
+  CHECK_FALSE(node.options().min_copies_rises);
   REQUIRE(node.Reconfigure(usual).ok());
   REQUIRE(service.Join(seeds).ok());
   CHECK(absl::IsFailedPrecondition(service.Join(seeds)));
-  service.Join({}, 2);
   std::set<Endpoint> dialled;
-  nodes.cluster.AddEventSink([&](const sim::Cluster::TracedEvent& traced) {
+  cluster.AddEventSink([&](const sim::Cluster::TracedEvent& traced) {
     if (const auto* failed = std::get_if<MeetFailed>(&traced.event)) dialled.insert(failed->bus);
   });
-  nodes.cluster.Advance(Seconds(2));
+  for (int tick = 0; tick < 40; ++tick) {
+    service.Tick();
+    cluster.Advance(Service::kTick);
+  }
   CHECK(dialled.size() == Service::Seeds::kMaxAddresses);
 }
 
@@ -454,40 +458,6 @@ class RandomFounding {
   Rng& rng_ = nodes_.rng;
   int expect_, wipes_;
 };
-
-TEST_CASE("Bare nodes find each other by seeds, and agree on a record and on the owners of slots") {
-  sim::Cluster cluster(/*seed=*/1, Options::Loopback());
-  const auto with_record = [](Options& options) {
-    options.use_record = true;
-    options.voting = Voting::kAlways;
-  };
-  SeedOptions seeds{.buses = {}, .expect = 3, .copies = 1, .bootstrap = BootstrapMode::kAutomatic};
-  for (const Name& name : kThree) {
-    REQUIRE(cluster.AddNode(name, {.adjust = with_record, .disk = {}}).ok());
-    seeds.buses.push_back(cluster.BusOf(name));
-  }
-  std::map<Name, SeedJoining> joining;
-  cluster.AddEventSink([&](const auto& traced) {
-    if (joining.contains(traced.node)) joining.at(traced.node).OnEvent(traced.event);
-  });
-  for (const Name& name : kThree) {
-    const SeedPorts ports{cluster.node(name), [&cluster, name] { return cluster.LocalNow(name); },
-                          [](const absl::Status& /*notice*/) {}};
-    REQUIRE(joining.try_emplace(name, ports, seeds).first->second.Start().ok());
-  }
-  for (int tick = 0; tick < 200; ++tick) {
-    for (auto& [name, one] : joining) one.Tick();
-    cluster.Advance(Milliseconds(50));
-  }
-  for (const Name& name : kThree) {
-    const auto view = cluster.node(name).view();
-    CHECK(joining.at(name).placed());
-    REQUIRE(view->record() != nullptr);
-    CHECK(view->record()->voters.size() == 3);
-    CHECK(view->slots().AssignedCount() == kSlotCount);
-    CHECK(view->self().slot_count >= kSlotCount / 3);
-  }
-}
 
 TEST_CASE("Nodes with seeds make one cluster under delays, crashes, lost disks and partitions") {
   const SeedRange seeds = SeedsToRun(11);

@@ -36,7 +36,6 @@ namespace {
 
 // A cluster of one node, on the thread of the test.
 struct TestServer {
-  // With `machines` it has many shards.
   explicit TestServer(ServerOptions options = ServerOptions(), StateMachines* machines = nullptr) {
     options.node = Options::Loopback();
     options.directory = dir.path();
@@ -48,10 +47,8 @@ struct TestServer {
       // The bus has a port 10000 above.
       port = options.port = static_cast<uint16_t>(10000 + probe.Listen(1) % 40000);
       if (options.http_port != 0) options.http_port = port + 1;
-      std::vector<Endpoint>& peers = machines != nullptr ? options.seeds : options.founders;
-      peers.assign(1, {options.host, options.port});
-      started = machines != nullptr ? Server::Start(options, *machines)
-                                    : Server::Start(options, &machine);
+      options.seeds = {{options.host, options.port}};
+      started = Server::Start(options, machines != nullptr ? *machines : own);
     }
     INFO(started.status());
     REQUIRE(started.ok());
@@ -80,7 +77,7 @@ struct TestServer {
   }
 
   TempDir dir;
-  TextMachine machine;
+  OpenMachines<> own;
   std::unique_ptr<Server> server;
   uint16_t port = 0;
 };
@@ -200,8 +197,7 @@ TEST_CASE("Listeners that throw are named once, and the server goes on") {
           1);
 }
 
-TEST_CASE("Only a node with one shard tells of slots of its own") {
-  const bool many = GENERATE(false, true);
+TEST_CASE("A node tells of no slots of its own") {
   InMemory<TextMachine> machines;
   ServerOptions options;
   options.http_port = 1;
@@ -209,35 +205,29 @@ TEST_CASE("Only a node with one shard tells of slots of its own") {
   options.on_event = [&](const Event& event) {
     told = told || std::holds_alternative<SlotsRebound>(event);
   };
-  const TestServer f(options, many ? &machines : nullptr);
+  const TestServer f(options, &machines);
   REQUIRE(f.RunUntil([&] { return f.server->service().status().leads; }));
-  CHECK(told == !many);
+  CHECK_FALSE(told);
   RawSocket browser;
   browser.Connect(f.port + 1);
   browser.Send("GET /events?since=0 HTTP/1.1\r\nHost: 127.0.0.1\r\nConnection: close\r\n\r\n");
   std::string page;
   for (std::string line; !(line = f.Hear(browser)).empty();) page += line;
-  CHECK(absl::StrContains(page, "SlotsRebound") == !many);
+  CHECK(absl::StrContains(page, "200 OK"));
+  CHECK_FALSE(absl::StrContains(page, "SlotsRebound"));
 }
 
-TEST_CASE("A server runs on after a handover, and ends with 1 when its state machine fails") {
+TEST_CASE("A server ends with 1 when its state machine fails") {
   ServerOptions options;
   std::vector<Event> events;
-  std::function<void()> on_departed;
-  options.on_event = [&](const Event& event) {
-    events.push_back(event);
-    if (std::holds_alternative<Departed>(event)) on_departed();
-  };
+  options.on_event = [&](const Event& event) { events.push_back(event); };
   std::string said;
   options.service.on_notice = [&](const absl::Status& notice) { said += notice.ToString(); };
   TestServer f(options);
   Service& service = f.server->service();
   REQUIRE(f.RunUntil([&] { return service.status().ready && service.status().leads; }));
-  on_departed = [&] {
-    f.machine.broken = true;
-    service.Write(SlotId{1}, "x", Safety::kFast, [](const Outcome&) {});
-  };
-  REQUIRE(f.server->node().HandOver(absl::Seconds(1)).ok());
+  for (TextMachine* machine : f.own.All()) machine->broken = true;
+  service.Write(SlotId{1}, "x", Safety::kFast, [](const Outcome&) {});
   CHECK(f.server->Run() == 1);
   CHECK_FALSE(service.status().ready);
   CHECK(said.find("the disk is full") != std::string::npos);
@@ -373,7 +363,9 @@ TEST_CASE("Requests wait while the answers of others take all the room") {
   int most_answers = 0;  // The answers that the service has held at one time.
   const auto count = [&](const Outcome& outcome) {
     CHECK(outcome.kind == Outcome::Kind::kDone);
-    most_answers = std::max(most_answers, f.machine.applied + f.machine.reads - answered++);
+    int executed = 0;
+    for (const TextMachine* machine : f.own.All()) executed += machine->applied + machine->reads;
+    most_answers = std::max(most_answers, executed - answered++);
   };
   service.Write(SlotId{1}, std::string(1000, 'x'), Safety::kSafe, count);
   for (int i = 0; i < 9; ++i) service.Read(SlotId{1}, "", Safety::kSafe, count);
@@ -462,17 +454,9 @@ TEST_CASE("Apply threads run each job once, and return when all have ended") {
   }
 }
 
-TEST_CASE("A node with data of many shards does not start without seeds") {
-  struct Machines final : StateMachines {
-    absl::StatusOr<std::unique_ptr<StateMachine>> Open(const ShardId& /*shard*/) override {
-      return absl::InternalError("must not be opened");
-    }
-    absl::StatusOr<std::vector<ShardId>> Stored() override {
-      Rng rng(1);
-      return std::vector<ShardId>{ShardId::Random(rng)};
-    }
-  } machines;
-  CHECK(absl::IsFailedPrecondition(Server::Start(ServerOptions(), machines).status()));
+TEST_CASE("A node does not start without seeds") {
+  InMemory<TextMachine> machines;
+  CHECK(Server::Start(ServerOptions(), machines).status().ToString().contains("give --seeds"));
 }
 
 }  // namespace

@@ -30,7 +30,6 @@ struct TestCopy {
       : name(name), copy(&machine, name * 100u, max_log_bytes) {}
 
   uint8_t name;
-  uint64_t version = kStreamVersion;  // Of the stream that it asks for.
   uint64_t draws = 0;
   TextMachine machine;
   ShardCopy copy;
@@ -92,7 +91,6 @@ inline void Connect(TestCopy& replica, TestCopy& leader, absl::Duration now = {}
   NodeId node;
   node.bytes[0] = replica.name;
   FollowMessage follow = replica.intake->Request(node);
-  follow.version = replica.version;
   const CopyMessage arrived = OverTheWire(follow);
   leader.feed->OnFollow(replica.link(), std::get<FollowMessage>(arrived), At(now));
 }

@@ -6,6 +6,8 @@
 #include <atomic>
 #include <cstdint>
 #include <map>
+#include <memory>
+#include <mutex>
 #include <string>
 #include <utility>
 #include <vector>
@@ -103,6 +105,31 @@ struct TextMachine : StateMachine, LogStore {
     for (const auto& [index, entry] : log) entries.push_back(entry);
     return entries;
   }
+};
+
+// The state machines of a node that gives no shard away, for a test that looks into them.
+template <typename Machine = TextMachine>
+struct OpenMachines final : StateMachines {
+  absl::StatusOr<std::unique_ptr<StateMachine>> Open(const ShardId& /*shard*/) override {
+    auto machine = std::make_unique<Machine>();
+    machine->on_disk = on_disk;
+    if (bytes_per_change > 0) machine->bytes_per_change = bytes_per_change;
+    const std::lock_guard lock(mutex);
+    opened.push_back(machine.get());
+    return machine;
+  }
+  absl::StatusOr<std::vector<ShardId>> Stored() override { return stored; }
+  bool Durable() const override { return false; }
+  std::vector<Machine*> All() const {
+    const std::lock_guard lock(mutex);
+    return opened;
+  }
+
+  bool on_disk = false;
+  size_t bytes_per_change = 0;
+  std::vector<ShardId> stored;
+  mutable std::mutex mutex;
+  std::vector<Machine*> opened;
 };
 
 }  // namespace clusterkit

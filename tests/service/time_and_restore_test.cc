@@ -367,7 +367,6 @@ TEST_CASE("founders load nothing before their metadata can note the backup") {
                                        early += nodes->View("n0")->record() == nullptr ? 1 : 0;
                                        return absl::OkStatus();
                                      }));
-  setup.founder_copies = 1;
   nodes.emplace(std::move(setup));
   CHECK(nodes->Within(Seconds(20), [&] { return asked == kUsedSlots; }));
   CHECK(early == 0);

@@ -5,7 +5,6 @@
 #include <string>
 #include <vector>
 
-#include "model/guest.h"
 #include "service/deployed.h"
 
 namespace clusterkit::deployment_test {
@@ -33,7 +32,7 @@ struct UndialledNodes : Deployed {
     Setup setup{.nodes = 5, .zones = 0};
     setup.service.placement = {.shards = 10};
     setup.node.quick_detection = true;
-    setup.prepare = [](sim::Site& site) { site.options.copies_with_seeds = 2; };
+    setup.prepare = [](sim::Site& site) { site.options.copies = 2; };
     return setup;
   }
   Name Controller() {
@@ -124,60 +123,6 @@ TEST_CASE("a voter that only the controller misses keeps its seat, until the oth
         (crashes ? Health::kFail : Health::kPfail));
   nodes.cluster.Crash(nodes.voter);
   CHECK(nodes.Within(absl::Seconds(5), is_unseated));
-}
-
-TEST_CASE("without gossip a retraction shows the controller that a failed founder has answered") {
-  Deployed::Setup setup{.nodes = 6, .zones = 0, .founder_copies = 3};
-  setup.node.max_mesh_nodes = 2;
-  MissedVoter nodes(setup);
-  const auto health = [&] { return nodes.View(nodes.controller)->Find(nodes.missed)->health; };
-  nodes.cluster.Crash(nodes.voter);
-  REQUIRE(nodes.Within(absl::Seconds(3), [&] { return health() == Health::kFail; }));
-  nodes.CutLink();
-  nodes.Restart(nodes.voter);
-  CHECK(nodes.Within(absl::Seconds(5), [&] { return health() == Health::kPfail; }));
-}
-
-TEST_CASE("a restarted primary steps down for replicas that it has not heard since its start") {
-  // Without gossip the primary does not learn of its replicas' data from other nodes either.
-  Deployed::Setup setup{.nodes = 6, .zones = 0, .founder_copies = 3};
-  setup.node.max_mesh_nodes = 2;
-  Deployed nodes(setup);
-  REQUIRE(nodes.Settle() == kFine);
-  std::vector<Name> replicas;
-  for (const Name& name : nodes.Running()) {
-    if (nodes.View(name)->self().primary == nodes.cluster.IdOf("n0")) replicas.push_back(name);
-  }
-  REQUIRE(replicas.size() == 2);
-  for (const Name& name : replicas) {
-    nodes.cluster.SetFaults("n0", name, {.cut = true});
-    nodes.cluster.SetFaults(name, "n0", {.cut = true});
-  }
-  nodes.Restart("n0");
-  CHECK(nodes.Within(absl::Seconds(10), [&] { return nodes.Said("this node steps down"); }));
-  CHECK(nodes.TakesWrites());
-}
-
-TEST_CASE("a guest stands in for a founder for as long as the founder cannot dial") {
-  Deployed nodes({.nodes = 4, .zones = 0, .founder_copies = 2});
-  REQUIRE(nodes.Settle() == kFine);
-  const auto is_marked = [&] {
-    return CannotDial(*nodes.View("n0")->Find(nodes.cluster.IdOf("n3")));
-  };
-  const bool refused = GENERATE(false, true);
-  for (const char* other : {"n0", "n1", "n2"}) {
-    sim::LinkFaults faults;
-    (refused ? faults.refused : faults.blocked) = true;
-    nodes.cluster.SetFaults("n3", other, faults);
-    nodes.cluster.ResetLinks("n3", other);
-  }
-  CHECK_FALSE(nodes.Within(Options::Loopback().node_timeout / 2, is_marked));
-  CHECK(nodes.Within(absl::Seconds(10), [&] { return is_marked() && nodes.GuestsBegun() == 1; }));
-  nodes.cluster.Advance(absl::Seconds(3));
-  CHECK(nodes.View("n0")->node_count() == 5);
-  nodes.cluster.Heal();
-  CHECK(nodes.Within(absl::Seconds(20), [&] { return nodes.View("n0")->node_count() == 4; }));
-  CHECK_FALSE(is_marked());
 }
 
 TEST_CASE("a handover to a silent replica that lacks a fast write ends soon") {

@@ -37,7 +37,14 @@ clusterkit_warnings(mass_failure)
 file(GLOB found CONFIGURE_DEPENDS found/*.txt groups/*.txt pods/*.txt record/*.txt servers/*.txt)
 foreach(script ${found})
   cmake_path(GET script STEM name)
-  add_test(NAME found_${name} COMMAND clusterkit-sim --replay ${script} --jobs 1)
+  # A change of timing can make a script miss its event, and it would then pass for no reason.
+  file(STRINGS ${script} event REGEX "^# Reaches: ")
+  string(REPLACE "# Reaches: " "" event "${event}")
+  if(event STREQUAL "")
+    message(FATAL_ERROR "${script} needs a line \"# Reaches: \" with words of its trace")
+  endif()
+  set_property(DIRECTORY APPEND PROPERTY CMAKE_CONFIGURE_DEPENDS ${script})
+  add_test(NAME found_${name} COMMAND clusterkit-sim --replay ${script} --reaches ${event} --jobs 1)
   set_tests_properties(found_${name} PROPERTIES LABELS sim TIMEOUT 300 ${has_a_core})
 endforeach()
 
@@ -58,18 +65,14 @@ if(NOT CLUSTERKIT_SANITIZE)
       --out ${PROJECT_BINARY_DIR}/campaign)
   set_tests_properties(campaign_sparse PROPERTIES LABELS sim TIMEOUT 900 ${has_a_core})
   clusterkit_slow_tests(campaign_sparse)
-  add_test(NAME campaign_upgrade
-    COMMAND clusterkit-sim --seeds 0-199 --upgrade --no-large --jobs 1
-      --out ${PROJECT_BINARY_DIR}/campaign)
   add_test(NAME campaign_servers
     COMMAND clusterkit-sim --servers --seeds 0-119 --jobs 1 --out ${PROJECT_BINARY_DIR}/campaign)
   add_test(NAME campaign_groups
     COMMAND clusterkit-sim --groups --seeds 0-299 --jobs 1 --out ${PROJECT_BINARY_DIR}/campaign)
   add_test(NAME campaign_pods
     COMMAND clusterkit-sim --pods --seeds 0-29 --jobs 1 --out ${PROJECT_BINARY_DIR}/campaign)
-  set_tests_properties(campaign_upgrade campaign_servers campaign_groups campaign_pods PROPERTIES
+  set_tests_properties(campaign_servers campaign_groups campaign_pods PROPERTIES
     LABELS sim TIMEOUT 900 ${has_a_core})
-  clusterkit_slow_tests(campaign_upgrade)
   clusterkit_slow_tests(campaign_servers campaign_groups)
   clusterkit_long_tests(campaign_servers)
 endif()

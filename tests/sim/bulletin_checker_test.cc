@@ -2,7 +2,7 @@
 
 #include <cstddef>
 
-#include "clusterkit/sim/checkers.h"
+#include "sim/checkers/checkers.h"
 #include "support/catch.h"
 #include "support/view_builder.h"
 

@@ -1,6 +1,6 @@
 // Each checker finds the violation planted for it, and nothing in what is allowed.
 
-#include "clusterkit/sim/checkers.h"
+#include "sim/checkers/checkers.h"
 
 #include "support/catch.h"
 
@@ -411,16 +411,6 @@ TEST_CASE("LeaseNeedsMajority allows for sets of voters that follow each other")
   extend({older, newer});  // Two of what may have been in between.
   CHECK(checker.violations().empty());
   extend({older});
-  CHECK(checker.violations().size() == 1);
-}
-
-TEST_CASE("an excused checker still counts, and keeps what it found before") {
-  OneWinner checker;
-  checker.OnWin(Node(1), Shard(1), Epoch{5});
-  checker.OnWin(Node(2), Shard(1), Epoch{5});
-  checker.Excuse();
-  checker.OnWin(Node(3), Shard(1), Epoch{5});
-  CHECK(checker.seen() == 3);
   CHECK(checker.violations().size() == 1);
 }
 

@@ -5,7 +5,7 @@
 #include <memory>
 #include <vector>
 
-#include "clusterkit/sim/checkers.h"
+#include "sim/checkers/checkers.h"
 #include "sim/data_plane.h"
 #include "support/catch.h"
 

@@ -1,6 +1,6 @@
 // The checkers that ask what the data of a candidate really is.
 
-#include "clusterkit/sim/checkers.h"
+#include "sim/checkers/checkers.h"
 #include "sim/checkers/writes_kept.h"
 #include "support/catch.h"
 #include "support/view_builder.h"

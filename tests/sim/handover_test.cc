@@ -3,7 +3,7 @@
 #include <memory>
 #include <string>
 
-#include "clusterkit/sim/actions.h"
+#include "sim/campaign/actions.h"
 #include "sim/data_plane.h"
 #include "support/catch.h"
 

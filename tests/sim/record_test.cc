@@ -62,7 +62,7 @@ struct Fixture {
   }
   void Upgrade(const Name& name) {
     cluster.Crash(name);
-    cluster.AllowRecord(name);
+    cluster.OptionsOf(name).safe_writes = true;
     REQUIRE(cluster.Restart(name).ok());
   }
   // As a copied file, or as a snapshot of the whole device.
@@ -153,9 +153,8 @@ TEST_CASE("the ids of lost disks are retired, and the cluster survives the next 
   CHECK(f.Soon([&] { return f.Serves("r1") || f.Serves("r2"); }));
 }
 
-TEST_CASE("a cluster of release 0.1 switches when its last node allows it, and drops a lost id") {
-  Options options = SafeOptions();
-  options.allow_record = false;
+TEST_CASE("a cluster switches when its last node has safe writes, and drops a lost id") {
+  Options options = Options::Loopback();
   options.voting = Voting::kAlways;
   Fixture f({1, 2}, options);
   const NodeId lost = f.cluster.IdOf("r2");
@@ -169,6 +168,88 @@ TEST_CASE("a cluster of release 0.1 switches when its last node allows it, and d
   CHECK(f.Soon([&] { return f.Serves("p1") || f.Serves("r1") || f.Serves("r2"); }));
   CHECK(f.Status("r1").failures_survived == 1);
   CHECK(f.plane.violations().empty());
+}
+
+// One shard whose nodes are all down, with files as safe writes without metadata have left them.
+struct StoredSets : Fixture {
+  static Options Gossip(Voting voting) {
+    Options options = Options::Loopback();
+    options.voting = voting;
+    return options;
+  }
+  explicit StoredSets(int replicas, Voting voting = Voting::kAlways)
+      : Fixture({1, replicas}, Gossip(voting)), shard(View("p1")->self().shard) {
+    for (const Name& name : cluster.names()) {
+      copies[name] = {cluster.IdOf(name), plane.CopyOf(name).value_or(0)};
+      cluster.OptionsOf(name).safe_writes = true;
+    }
+    for (const Name& name : cluster.names()) cluster.Crash(name);
+  }
+  // Without `in_sync` the node has a vote, and no set.
+  void Store(const Name& name, uint64_t version, const std::vector<Name>& in_sync) {
+    CopySet set{Epoch{50}, version};
+    for (const Name& member : in_sync) set.members.push_back(copies.at(member));
+    std::ranges::sort(set.members);
+    PersistentState state = cluster.DiskOf(name).value_or(PersistentState());
+    state.current_epoch = set.term;
+    for (NodeRecord& node : state.nodes) node.term = set.term;
+    state.ledger.emplace().voter.admitted = true;
+    if (!in_sync.empty()) state.ledger->votes = {{shard, set.term, copies.at("p1").node, set}};
+    cluster.SetDisk(name, state);
+  }
+  void Start(const std::vector<Name>& names) {
+    for (const Name& name : names) REQUIRE(cluster.Restart(name).ok());
+  }
+  bool Leads(const Name& name) const { return View(name)->self().role == Role::kPrimary; }
+
+  ShardId shard;
+  std::map<Name, CopyId> copies;
+};
+
+TEST_CASE("in-sync sets that voters stored without metadata decide who may follow a lost primary") {
+  StoredSets f(2);
+  const Name in_sync = GENERATE("r1", "r2"), lagging = in_sync == "r1" ? "r2" : "r1";
+  for (const Name& name : f.cluster.names()) f.Store(name, 1, {"p1", in_sync});
+  f.Start({in_sync, lagging});
+  CHECK(f.Soon([&] { return f.Leads(in_sync) || f.Leads(lagging); }));
+  CHECK(f.Leads(in_sync));
+  CHECK(f.Status(in_sync).member);
+}
+
+TEST_CASE("a voter that has lost its sets does not vouch for the outdated set of another") {
+  StoredSets f(3);
+  f.Store("r1", 0, {});
+  f.Store("r2", 0, {});
+  f.Store("r3", 1, {"p1", "r3"});
+  f.Start({"r1", "r2", "r3"});
+  CHECK(f.Soon([&] { return f.Status("r3").member; }));
+  CHECK_FALSE(f.Soon([&] { return f.Leads("r1") || f.Leads("r2") || f.Leads("r3"); }));
+}
+
+TEST_CASE("stored sets are believed if half of the former voters tell, whoever is forgotten") {
+  StoredSets f(4);
+  const bool enough = GENERATE(false, true);
+  for (const Name& name : f.cluster.names()) f.Store(name, 1, {"p1", "r1"});
+  if (!enough) f.Store("r3", 0, {});
+  f.Start({"r1", "r2", "r3"});
+  f.cluster.Advance(absl::Milliseconds(200));
+  REQUIRE(f.cluster.node("r1").Forget(f.copies["r4"].node).ok());
+  CHECK(f.Soon([&] { return f.Status("r1").member; }));
+  CHECK(f.Soon([&] { return f.Leads("r1"); }) == enough);
+}
+
+TEST_CASE("a replica can take over from a lost primary that alone had stored the sets") {
+  StoredSets f(2, Voting::kWithSlots);
+  for (const Name name : {"r1", "r2"}) f.Store(name, 0, {});
+  f.Start({"r1", "r2"});
+  CHECK(f.Soon([&] { return f.told["r1"].contains(Kind::kNotCarried); }));
+  CHECK(absl::IsFailedPrecondition(f.cluster.node("r1").Failover(FailoverMode::kForce)));
+  REQUIRE(f.cluster.node("r1").Failover(FailoverMode::kTakeover).ok());
+  REQUIRE(f.Soon([&] { return f.Status("r1").member; }));
+  CHECK_FALSE(f.Soon([&] { return f.Serves("r1"); }));
+  REQUIRE(f.cluster.node("r1").OverruleDataGuard().ok());
+  CHECK(f.Soon([&] { return f.Serves("r1"); }));
+  CHECK(f.View("r1")->copies().agreed.tainted);
 }
 
 TEST_CASE("a retired node joins again by itself, and a forgotten one when it is introduced") {
@@ -240,8 +321,7 @@ TEST_CASE("a replica with a greater term than its shard's takes the shard's term
 }
 
 TEST_CASE("the only voter resumes its seat with a state from before the switch") {
-  Options options = SafeOptions();
-  options.allow_record = false;
+  Options options = Options::Loopback();
   Fixture f({1, 1}, options);
   const std::optional<PersistentState> backup = f.cluster.DiskOf("p1");
   for (const Name name : {"r1", "p1"}) f.Upgrade(name);
@@ -446,7 +526,7 @@ TEST_CASE("a shard without an in-sync copy waits, says why, and is recovered") {
   CHECK_FALSE(f.View("p2")->copies().agreed.tainted);
 }
 
-TEST_CASE("two clusters refuse each other, and so does a cluster a node that keeps no record") {
+TEST_CASE("two clusters refuse each other") {
   Fixture f({1, 2});
   REQUIRE(f.cluster.AddNode("other").ok());
   REQUIRE(f.cluster.node("other").AddSlots(SlotSet::Of({SlotId{0}, SlotId{kSlotCount - 1}})).ok());
@@ -455,14 +535,6 @@ TEST_CASE("two clusters refuse each other, and so does a cluster a node that kee
   f.cluster.Advance(absl::Seconds(5));
   CHECK(f.refusals.find("two clusters") != std::string::npos);
   CHECK(f.View("other")->self().slot_count == kSlotCount);
-
-  REQUIRE(
-      f.cluster.AddNode("old", {[](Options& options) { options.allow_record = false; }, {}}).ok());
-  REQUIRE(f.cluster.node("old").Meet(f.cluster.BusOf("p1")).ok());
-  f.cluster.Advance(absl::Seconds(5));
-  CHECK(f.refusals.find("allow_record") != std::string::npos);
-  CHECK(f.View("r1")->nodes().size() == 3);
-  CHECK(f.Serves("p1"));
 }
 
 TEST_CASE("a cluster without safe writes keeps no record, and says nothing of one") {
@@ -509,8 +581,7 @@ TEST_CASE("damaged notes end no process") {
 }
 
 TEST_CASE("voters that were never admitted found no record beside that of the others") {
-  Options options = SafeOptions();
-  options.allow_record = false;
+  Options options = Options::Loopback();
   options.voting = Voting::kAlways;
   options.retire_after = absl::Seconds(2);
   Fixture f({1, 2}, options);

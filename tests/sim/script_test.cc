@@ -3,7 +3,6 @@
 #include <string>
 
 #include "clusterkit/sim/fault_script.h"
-#include "clusterkit/sim/service_workload.h"
 #include "support/catch.h"
 
 namespace clusterkit::sim {
@@ -81,11 +80,21 @@ TEST_CASE("a cluster that would be misread is refused, with its line") {
 
 TEST_CASE("every script that is drawn can be read back") {
   for (uint64_t seed = 0; seed < 300; ++seed) {
-    for (const FaultScript& script : {DrawScript(seed), DrawServiceScript(seed, seed % 2 == 0)}) {
-      const std::string text = FormatScript(script);
-      REQUIRE(Understood(text) == text);
-    }
+    const std::string text = FormatScript(DrawScript(seed));
+    REQUIRE(Understood(text) == text);
   }
+}
+
+TEST_CASE("a script of a mode that is gone is read in today's words, with notices") {
+  const auto [text, understood, notices] = GENERATE(table<std::string, std::string, size_t>({
+      {"servers seed=1 founders=on faults=move,crash\n+1s move n0\n+1s on election 1ms move n1\n",
+       "servers seed=1 faults=crash\n", 2},
+      {"cluster seed=1 faults=hung-sync\n+1s service hang-sync p1\n", "cluster seed=1\n", 1},
+  }));
+  const absl::StatusOr<FaultScript> script = ParseScript(text);
+  REQUIRE(script.status() == absl::OkStatus());
+  CHECK(FormatScript(*script) == understood);
+  CHECK(script->notices.size() == notices);
 }
 
 }  // namespace

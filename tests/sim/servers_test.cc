@@ -51,31 +51,6 @@ TEST_CASE("each drawn script of servers can be read, and the seeds draw each kin
   }
 }
 
-TEST_CASE("the seeds draw lasting refusals that make a founder with crash evidence step down") {
-  int steps_down = 0;
-  for (uint64_t seed = 0; seed < 1000 && steps_down < 2; ++seed) {
-    const std::string script = FormatScript(DrawServerScript(seed));
-    const auto has = [&](const char* text) { return absl::StrContains(script, text); };
-    if (!has("founders=on") || !has(" refuses") || has("crash-evidence=off")) continue;
-    if (absl::StrContains(RunServerText(script).trace, "this node steps down")) ++steps_down;
-  }
-  CHECK(steps_down == 2);
-}
-
-TEST_CASE("a primary among founders steps down only for a majority of voters that lives") {
-  const auto [faults, steps_down] = GENERATE(table<std::string, bool>({
-      {"+7s link n0 all refuses out\n", true},
-      {"+7s crash n1 n2 power\n", false},
-      {"+7s crash n1\n+7s crash n2 for=800ms\n+7.9s crash n2 for=800ms\n+8.8s crash n2 for=800ms\n",
-       false},
-  }));
-  INFO(faults);
-  const RunResult result = RunServerText(absl::StrCat(
-      "servers seed=9 nodes=3 founders=on copies=3 node-timeout=1s\n", faults, "+19s heal\n"));
-  CHECK(FirstBrokenRule(result).empty());
-  CHECK(absl::StrContains(result.trace, "this node steps down") == steps_down);
-}
-
 TEST_CASE("each drawn script of a group can be read, and steps of the other kind are refused") {
   std::string all;
   for (uint64_t seed = 0; seed < 500; ++seed) {
@@ -186,17 +161,6 @@ TEST_CASE("a mistake in a user's state machine is found, shortened, and replayed
   CHECK(FirstBrokenRule(RunServerText(text, &service)).empty());
 }
 
-TEST_CASE("a founder that lost its disk does not take its former slots while their replica lives") {
-  const RunResult result = RunServerText(
-      "servers seed=30003 nodes=6 latency=500us jitter=1000us node-timeout=3000ms replace-after=7s "
-      "rests=on founders=on copies=2 reads=auto\n"
-      "+0s on founding 3ms link $other $node cut\n+5.965s wipe n1 for=319ms\n"
-      "+5.966s pause n3 for=5s\n+15.369s heal\n");
-  CHECK(FirstBrokenRule(result).empty());
-  CHECK_FALSE(
-      std::regex_search(result.trace, std::regex(R"(n1 +config epoch 0 -> \d+ \(election\))")));
-}
-
 TEST_CASE("a disk that has hung for less than the controller's patience moves no primary") {
   const RunResult result = RunServerText(
       "servers seed=1 nodes=3 latency=100us jitter=100us sync-threads=32 shards=24\n"
@@ -246,19 +210,6 @@ TEST_CASE("a controller that cannot dial makes room for one that replaces a lost
   const size_t weak =
       result.trace.find("survives the failure of 0 more", result.trace.find("# lose"));
   CHECK(result.trace.find("the voters are", weak) < result.trace.find("# heal"));
-}
-
-// The shard has its copies on n1, n2 and n5.
-TEST_CASE("a healthy replica is elected when the two other copies have stepped down") {
-  const std::string faults = GENERATE("+3s link n2 all slow latency=30ms\n+4.5s cut-port n5\n",
-                                      "+4.5s link n5 all blocks out\n");
-  const RunResult result = RunServerText(
-      "servers seed=95113979 nodes=6 latency=2000us jitter=1000us node-timeout=1000ms "
-      "replace-after=60s quick-detection=on founders=on copies=3\n" +
-      faults + "+4.5s cut-port n1\n+15s heal\n");
-  CHECK(FirstBrokenRule(result).empty());
-  CHECK(result.trace.find("n2   leads shard", result.trace.find("# cut-port")) <
-        result.trace.find("# heal"));
 }
 
 // The copy on n2 is removed a second before the disaster, and the planner then chooses n2 again.

@@ -13,9 +13,9 @@
 // - A start, a new controller's first draft, a first bulletin, a departure and a recovery.
 // - A draft while `max_voters` differs between nodes, or is below 3. It is paced.
 // - A slot that a node takes under gossip, because its config epoch must be the greatest.
-// - A service's look for lost seeds, founders and copies: beyond 64 nodes, once in 0.5 ms for each
+// - A service's look for lost seeds and copies: beyond 64 nodes, once in 0.5 ms for each
 //   node.
-// - A service's routes, the roles of its copies and its list of guests, at each new view.
+// - A service's routes and the roles of its copies, at each new view.
 // - A timer while peers are away, which looks at each near peer that is in trouble.
 
 #include <algorithm>

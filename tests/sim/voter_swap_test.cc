@@ -1,4 +1,4 @@
-// The joint change that swaps one voter for another, also beside nodes that do not know it.
+// The joint change that swaps one voter for another.
 
 #include <algorithm>
 #include <functional>
@@ -14,7 +14,6 @@
 #include "clusterkit/wire/protobuf_codec.h"
 #include "engine/record/note.h"
 #include "sim/data_plane.h"
-#include "sim/zones.h"
 #include "support/catch.h"
 
 namespace clusterkit::sim {
@@ -95,12 +94,6 @@ struct Fixture {
     cluster.Suspend(leaving);
     REQUIRE(Soon([&] { return Votes(spare); }));
   }
-  bool AllAgree() const {
-    return std::ranges::all_of(cluster.names(), [&](const Name& name) {
-      const std::shared_ptr<const ClusterView> view = cluster.node(name).view();
-      return view->record() != nullptr && view->record()->version == Status().version;
-    });
-  }
 
   std::set<NodeId> older;
   std::set<Name> saved_a_swap;
@@ -146,51 +139,12 @@ TEST_CASE("an outgoing voter that returns stands in for another voter during the
   CHECK_FALSE(f.Votes(f.staying));
 }
 
-TEST_CASE("a cluster with a node of release 0.3 replaces a voter in two single changes") {
+TEST_CASE("a controller swaps a failed voter that it has never heard") {
   Fixture f;
-  f.older = {f.cluster.IdOf(GENERATE(0, 1) == 0 ? f.staying : f.leaving)};
-  f.cluster.Advance(Fixture::Settings().node_timeout);
-  f.BeginChange();
-  CHECK(f.Soon([&] { return !f.Votes(f.leaving); }));
-  CHECK(f.four_without_swap);
-  CHECK(f.saved_a_swap.empty());
-}
-
-// Four voters need three answers, so here the spare must save before it can be added.
-TEST_CASE("a large cluster with a node of release 0.3 does not wait for a spare to save") {
-  Options options;
-  options.safe_writes = options.confirms_reads = true;
-  options.max_voters = 3;
-  std::set<NodeId> older;
-  Cluster cluster(1, options);
-  cluster.SetThorough(false);
-  cluster.SetDialects([&](Transport&) { return std::make_unique<CodecOfTwoReleases>(older); });
-  Zones zones(cluster, 60);
-  REQUIRE(zones.Form().ok());
-  for (const Name& name : cluster.names()) older.insert(cluster.IdOf(name));
-  cluster.Advance(options.node_timeout);
-  const RecordStatus formed = *cluster.node("n0").view()->record();
-  const NodeId controller = formed.controller.value_or(NodeId());
-  const auto status = [&] { return *cluster.node(cluster.NameOf(controller)).view()->record(); };
-
-  cluster.Crash(cluster.NameOf(formed.voters[formed.voters[0] == controller ? 1 : 0]));
-  zones.RunUntil([] { return false; }, options.node_timeout - absl::Seconds(1));
-  // The controller first commits a version that changes nothing, to see who answers.
-  const uint64_t before = status().version;
-  REQUIRE(cluster.AdvanceUntil([&] { return status().version > before; }, absl::Seconds(3)));
-  // With 60 members a save is put off for 120 ms.
-  CHECK(cluster.AdvanceUntil([&] { return status().voters.size() == 4; }, absl::Milliseconds(40)));
-}
-
-TEST_CASE("a controller that has not heard a failed voter goes by what its predecessor heard") {
-  Fixture f;
-  const bool older = GENERATE(false, true);
-  if (older) f.older = {f.cluster.IdOf(f.leaving)};
-  f.cluster.Advance(Fixture::Settings().node_timeout);
   for (const Name& name : f.cluster.names()) f.cluster.Crash(name, false, /*host_gone=*/true);
   for (const Name& name : {Name("p1"), f.staying, f.spare}) REQUIRE(f.cluster.Restart(name).ok());
   CHECK(f.Soon([&] { return f.Votes(f.spare) && !f.Votes(f.leaving); }));
-  CHECK(f.saved_a_swap.empty() == older);
+  CHECK_FALSE(f.saved_a_swap.empty());
 }
 
 TEST_CASE("one of five voters is swapped although the controller alone misses another") {
@@ -215,14 +169,19 @@ TEST_CASE("one of five voters is swapped although the controller alone misses an
   CHECK(cluster.AdvanceUntil(replaced, 3 * Fixture::Settings().node_timeout));
 }
 
-TEST_CASE("a node of release 0.3 that appears during a swap gets the metadata after the swap") {
+TEST_CASE("a node of release 0.3 is refused with a message, and gets no version with a swap") {
   Fixture f;
+  std::string refusals;
+  f.cluster.AddEventSink([&](const Cluster::TracedEvent& traced) {
+    if (const auto* refused = std::get_if<PeerRefused>(&traced.event)) refusals += refused->text;
+  });
   f.BeginChange();
   f.older = {f.cluster.IdOf(f.leaving)};
   f.cluster.Crash(f.leaving);
   REQUIRE(f.cluster.Restart(f.leaving).ok());
   f.cluster.Advance(absl::Seconds(5));
-  CHECK(f.Soon([&] { return f.AllAgree(); }));
+  CHECK(refusals.contains("0.4.0 or later"));
+  CHECK(f.Serves());
   CHECK(f.saved_a_swap.contains(f.spare));
   CHECK_FALSE(f.saved_a_swap.contains(f.leaving));
 }

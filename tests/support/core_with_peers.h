@@ -14,9 +14,9 @@
 #include <vector>
 
 #include "absl/functional/function_ref.h"
-#include "clusterkit/node_core.h"
 #include "clusterkit/voter_sets.h"
 #include "core/handshake.h"
+#include "core/node_core.h"
 #include "support/view_builder.h"
 
 namespace clusterkit {

@@ -6,7 +6,7 @@
 #include <cstdint>
 #include <optional>
 
-#include "clusterkit/voter_admission.h"
+#include "engine/gossip/voter_admission.h"
 #include "support/view_builder.h"
 
 namespace clusterkit {
@@ -18,13 +18,12 @@ struct NewVoter {
   VoterSets sets;
   ViewBuilder nodes;
   VoterAdmission admission{sets, {}};
-  bool sets_matter = false;
 
   explicit NewVoter(int primaries = 3) : nodes(primaries) {}
 
   std::optional<Epoch> Look(absl::Duration t = {}) {
     sets.Follow(*nodes.As(2));
-    return admission.OnView(*nodes.As(2), sets_matter, kCurrent, At(t));
+    return admission.OnView(*nodes.As(2), kCurrent, At(t));
   }
   void Restart() {
     admission = VoterAdmission(sets, admission.memory());

@@ -119,8 +119,6 @@ Header RandomHeader(Rng& rng) {
   header.progress_unknown = Half(rng);
   header.term = RandomEpoch(rng);
   header.voter_turn = Number(rng) | 1;
-  header.inherits_vote = Half(rng);
-  header.lost_voters = Half(rng);
   header.safe_writes = Half(rng);
   header.state = Half(rng) ? ClusterState::kOk : ClusterState::kFail;
   return header;
@@ -135,25 +133,6 @@ std::vector<Voter> RandomVoters(Rng& rng) {
   return voters;
 }
 
-CopySet RandomCopies(Rng& rng) {
-  std::set<CopyId> members;
-  for (uint64_t i = rng.Below(kMaxCopies + 1); i > 0; --i) {
-    members.insert({NodeId::Random(rng), Number(rng)});
-  }
-  const Epoch term{std::max<uint64_t>(RandomEpoch(rng).value, 1)};  // There is a set.
-  return {term, Number(rng), {members.begin(), members.end()}, Half(rng)};
-}
-
-std::vector<VoteRecord> RandomLedger(Rng& rng) {
-  std::set<ShardId> shards;
-  for (uint64_t i = rng.Below(4); i > 0; --i) shards.insert(ShardId::Random(rng));
-  std::vector<VoteRecord> votes;
-  for (const ShardId& shard : shards) {
-    votes.push_back({shard, RandomEpoch(rng), NodeId::Random(rng), RandomCopies(rng), {}});
-  }
-  return votes;
-}
-
 Heartbeat RandomHeartbeat(Rng& rng) {
   Heartbeat body;
   body.kind = static_cast<Heartbeat::Kind>(rng.Below(3));
@@ -162,10 +141,6 @@ Heartbeat RandomHeartbeat(Rng& rng) {
   body.withholds_lease = rng.Chance(500);
   body.asks_voters = Half(rng);
   if (rng.Chance(200)) body.voters = RandomVoters(rng);
-  body.asks_copies = Half(rng);
-  if (Half(rng)) body.copies_after = ShardId::Random(rng);
-  if (rng.Chance(200)) body.copies = RandomLedger(rng);
-  body.more_copies = Half(rng);
   body.known_details_digest = Number(rng);
   for (uint64_t i = rng.Chance(800) ? 0 : rng.Below(65); i > 0; --i) {
     body.forgotten.push_back({NodeId::Random(rng), absl::Seconds(rng.Below(UINT32_MAX)),
@@ -215,7 +190,7 @@ FailoverAuthRefusal RandomRefusal(Rng& rng) {
 SlotMoveStep::Step RandomStep(Rng& rng) { return static_cast<SlotMoveStep::Step>(rng.Below(3)); }
 
 MessageBody RandomBody(Rng& rng) {
-  static_assert(std::variant_size_v<MessageBody> == 15, "a case for each body");
+  static_assert(std::variant_size_v<MessageBody> == 13, "a case for each body");
   switch (rng.Below(std::variant_size_v<MessageBody>)) {
     case 0:
       return RandomHeartbeat(rng);
@@ -228,7 +203,7 @@ MessageBody RandomBody(Rng& rng) {
     case 4:
       return RandomRequest(rng);
     case 5:
-      return FailoverAuthAck{ShardId::Random(rng), RandomEpoch(rng), RandomCopies(rng)};
+      return FailoverAuthAck{ShardId::Random(rng), RandomEpoch(rng)};
     case 6:
       return RandomRefusal(rng);
     case 7:
@@ -241,12 +216,7 @@ MessageBody RandomBody(Rng& rng) {
     case 10:
       return PauseRequest{rng.Chance(500)};
     case 11:
-      return SlotMoveStep{RandomStep(rng), RandomSlots(rng), rng.Chance(500)};
-    case 12:
-      return CopiesProposal{RandomCopies(rng)};
-    case 13:
-      return CopiesAnswer{ShardId::Random(rng), RandomEpoch(rng), Number(rng),
-                          static_cast<CopiesRefusal>(rng.Below(6))};
+      return SlotMoveStep{RandomStep(rng), RandomSlots(rng)};
     default:
       return SlotMoveAnswer{RandomStep(rng), RandomSlots(rng), RandomBytes(rng, kMaxTextBytes)};
   }

@@ -7,12 +7,10 @@ clusterkit_test(unit_test LABEL unit
     configuration_test.cc
     consensus_campaign_test.cc
     consensus_test.cc
-    copies_test.cc
     copy_age_test.cc
     copy_sets_test.cc
     data_guard_test.cc
     describe_test.cc
-    elected_copies_test.cc
     elections_test.cc
     empty_shard_test.cc
     epoch_leap_test.cc
@@ -55,7 +53,6 @@ clusterkit_test(unit_test LABEL unit
     slot_moves_test.cc
     slot_test.cc
     probations_test.cc lag_test.cc back_offs_test.cc commit_watch_test.cc owner_watch_test.cc
-    voters_there_test.cc
     stalled_splits_test.cc
     successor_test.cc
     twins_test.cc
@@ -71,7 +68,6 @@ clusterkit_test(unit_test LABEL unit
     record_leases_test.cc
     record_note_test.cc
     record_switch_test.cc
-    voter_hearing_test.cc
     arbitration_test.cc
     seed_book_test.cc
     voter_sets_test.cc

@@ -7,7 +7,7 @@
 #include <utility>
 #include <vector>
 
-#include "clusterkit/node_core.h"
+#include "core/node_core.h"
 #include "support/catch.h"
 #include "support/view_builder.h"
 

@@ -1,6 +1,7 @@
 // The replica's side of FailoverCoordinator.
 
 #include "clusterkit/failover_coordinator.h"
+#include "engine/gossip/vote_ledger.h"
 #include "support/catch.h"
 #include "support/view_builder.h"
 
@@ -330,7 +331,7 @@ TEST_CASE("what a primary asked for is void when it has been elected again") {
 // We are told to replace a primary that is well.
 struct CommandedFixture : Fixture {
   Epoch Command(bool agreed) {
-    self.OnCommand(TestNode(1), agreed, /*anyway=*/false, At(absl::Seconds(5)));
+    self.OnCommand(TestNode(1), agreed, At(absl::Seconds(5)));
     auto steps = Advance(absl::ZeroDuration());
     const auto* start = Find<StartElection>(steps);
     REQUIRE(start != nullptr);
@@ -383,7 +384,7 @@ TEST_CASE("a successor that was agreed on stands anew, as any other, when its pr
 
 TEST_CASE("a command is over at its time, even with votes enough") {
   CommandedFixture f;
-  f.self.OnCommand(TestNode(1), /*agreed=*/false, /*anyway=*/false, At(Milliseconds(10)));
+  f.self.OnCommand(TestNode(1), /*agreed=*/false, At(Milliseconds(10)));
   auto steps = f.Advance(absl::ZeroDuration());
   const Epoch epoch = Fixture::Find<StartElection>(steps)->request.epoch;
   for (const uint8_t n : {2, 3}) {
@@ -402,7 +403,7 @@ TEST_CASE("who commands knows: the age of the data and no_failover do not matter
   SECTION("complete") { f.Command(/*agreed=*/false); }
   SECTION("never finished") {
     f.Report({Epoch{1}, 100, false}, absl::ZeroDuration());
-    f.self.OnCommand(TestNode(1), /*agreed=*/false, /*anyway=*/false, At(absl::Seconds(5)));
+    f.self.OnCommand(TestNode(1), /*agreed=*/false, At(absl::Seconds(5)));
     const auto steps = f.Advance(absl::ZeroDuration());
     CHECK(Fixture::Find<StartElection>(steps) == nullptr);
     REQUIRE(Fixture::Find<ReportIneligible>(steps) != nullptr);

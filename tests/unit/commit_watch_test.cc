@@ -51,28 +51,6 @@ TEST_CASE("A primary whose disk stands still behind a replica's steps down until
   CHECK_FALSE(f.Run(f.kTimeout));
 }
 
-TEST_CASE("A primary that gets no lease steps down only if the voters are there") {
-  Fixture f;
-  f.situation.leased = false;
-  CHECK_FALSE(f.Run(5 * f.kTimeout));
-  f.situation.voters_there = true;
-  CHECK_FALSE(f.Run(f.kTimeout));  // The lease of a predecessor may last so long.
-  REQUIRE(f.Run(f.kTimeout));
-  CHECK(f.watch.trouble()->kind == CommitWatch::Trouble::Kind::kNoLease);
-}
-
-TEST_CASE(
-    "A primary without a lease waits longer for a suspected replica, and names no failed one") {
-  Fixture f;
-  f.heard = f.answers = f.situation.leased = false;
-  f.situation.voters_there = true;
-  f.situation.replicas[0].health = Health::kFail;
-  f.situation.replicas[1].health = Health::kPfail;
-  CHECK_FALSE(f.Run(f.kTimeout * 5 / 2));
-  REQUIRE(f.Run(f.kTimeout));
-  CHECK(f.watch.trouble()->successors == std::vector{TestNode(9)});
-}
-
 TEST_CASE("Neither a store that throttles nor a pause of the process is a hung disk") {
   Fixture f;
   f.situation.replicas[1].confirmed = 11;

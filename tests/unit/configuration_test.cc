@@ -1,5 +1,6 @@
 // What a node makes of what others say of the configuration.
 
+#include "core/node_core.h"
 #include "support/catch.h"
 #include "support/core_with_peers.h"
 
@@ -150,58 +151,6 @@ TEST_CASE("an update with an older epoch than is known changes nothing") {
   node.Hear(3, SlotUpdate{TestNode(2), TestShard(2), Epoch{10}, slots});
   CHECK(node.core().view().Find(TestNode(2))->config_epoch == Epoch{20});
   CHECK(node.core().view().slots().SlotsOf(TestNode(3)) == slots);
-}
-
-TEST_CASE("a successor from before this voter's last vote is no voter to it before it wins again") {
-  ViewBuilder nodes(3);
-  nodes.Replica(8, 1);
-  CoreWithPeers node(nodes, 2);
-  FailoverAuthRequest request = node.RequestFor(1);
-  request.epoch = Epoch{17};
-  request.primary_consents = true;  // Node 1 stands for its own place.
-  node.Hear(1, request);
-  REQUIRE_FALSE(node.ToldTo<FailoverAuthAck>(1).empty());
-  node.Silence(1);
-  const auto counts = [&] {
-    node.Advance(absl::Seconds(1));
-    return node.ToldTo<Heartbeat>(3).back().header.voters_digest ==
-           VoterSets::Digest({{TestNode(2)}, {TestNode(3)}, {TestNode(8)}});
-  };
-  Header successor = node.HeaderOf(8);
-  successor.term = Epoch{12};
-  node.Hear(successor);
-  node.HearClaim(8, ViewBuilder::SlotsOf(1), Epoch{12});
-  CHECK(node.core().view().IsVoter(TestNode(8)));
-  CHECK_FALSE(counts());
-  SECTION("a later election") {
-    successor = node.HeaderOf(8);
-    successor.term = Epoch{18};
-    node.Hear(successor);
-    CHECK(counts());
-  }
-  SECTION("or when the other one answers, and has won nothing") {
-    Header other = node.HeaderOf(1);
-    const bool waits_for_disk = GENERATE(false, true);
-    other.taking_over = waits_for_disk;
-    node.Hear(other);
-    node.EndSilence(1);
-    counts();
-    CHECK(counts() == !waits_for_disk);
-  }
-  SECTION("or when the other one gave up") {
-    node.Hear(1, FailoverAuthWithdraw{TestShard(1), Epoch{17}});
-    node.Hear(8);
-    CHECK(counts());
-  }
-}
-
-TEST_CASE("a primary that a voter does not count stands for its own place") {
-  CoreWithPeers node(ViewBuilder(3), 1);
-  node.Report({.progress = {Epoch{1}, 100, true}});
-  const uint64_t turn = GENERATE(0, 1);
-  node.Counts(2, {{TestNode(1), turn}, {TestNode(2)}, {TestNode(3)}});
-  node.Advance(absl::Seconds(1));
-  CHECK(node.Events<ElectionStarted>().empty() == (turn == 1));
 }
 
 // Node 3 hears that another primary has the epoch of node 3, too.

@@ -27,7 +27,9 @@ struct OneVoter {
     note.from = SeatOf(2);
   }
   const Consensus::State& Hear() {
-    REQUIRE(voter.OnNote(note, Instant()).ok());
+    Consensus::Note said = note;
+    if (said.answered_round == 0) said.answered_round = voter.NoteTo(TestNode(2)).round;
+    REQUIRE(voter.OnNote(said, Instant()).ok());
     return voter.state();
   }
   // Becomes the controller by the vote of node 2, and has not saved its first version yet.
@@ -172,24 +174,6 @@ TEST_CASE("a voter that asks for pre-votes itself answers each new request at on
   CHECK_FALSE(answers(3));
   f.note.role = Consensus::Role::kPreCandidate;
   CHECK(answers(3));
-}
-
-TEST_CASE("a voter stands once in a round, however many pre-votes of an older release arrive") {
-  OneVoter f;
-  Rng rng(1);
-  const std::vector<NodeId> online = {TestNode(2)};
-  const auto stands = [&](uint64_t term, Instant now) {
-    f.note.term = term;
-    f.note.pre_vote = true;
-    for (int notes = 0; notes < 2; ++notes) {
-      REQUIRE(f.voter.OnNote(f.note, now).ok());
-      f.voter.Advance({online, now}, rng);
-    }
-    return f.voter.role() == Consensus::Role::kCandidate;
-  };
-  REQUIRE(stands(2, Instant()));
-  CHECK_FALSE(stands(6, Instant() + f.options.RoundLength() / 2));
-  CHECK(stands(6, Instant() + f.options.RoundLength()));
 }
 
 TEST_CASE("a voter stands as soon as its candidate has won and resigned, unless it resigned too") {
@@ -358,6 +342,7 @@ TEST_CASE("two voters never stand in the same term") {
     note.from = OneVoter::SeatOf(n == 1 ? 2 : 1);
     note.term = 2;
     note.pre_vote = true;
+    note.answered_round = voter.NoteTo(note.from.node).round;
     REQUIRE(voter.OnNote(note, later).ok());
     voter.Advance({online, later}, rng);
     REQUIRE(voter.role() == Consensus::Role::kCandidate);

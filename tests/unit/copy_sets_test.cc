@@ -16,7 +16,6 @@ using State = ShardCopies::State;
 struct Fixture {
   Options options = Options::Loopback();
   ViewBuilder nodes{3};
-  VoterSets voters;
   CopySets sets{options};
   ReplicationStatus replication;
   CopySet accepted;
@@ -30,17 +29,19 @@ struct Fixture {
     nodes.Replica(8, 1).Replica(9, 1);
     nodes[1].term = Epoch{5};
     for (const uint8_t node : {1, 2, 3, 8, 9}) nodes[node].safe_writes = true;
-    voters.Follow(*nodes.As(1));
     replication.copy = 10;
     replication.progress = {Epoch{5}, 100, true};
   }
 
-  CopySets::Decision Advance(absl::Duration later = {}) {
+  struct Step : CopySets::Decision {
+    std::optional<CopySet> propose;
+  };
+  Step Advance(absl::Duration later = {}) {
     now += later;
-    return sets.Advance(*nodes.As(1),
-                        {voters, replication, voted, accepted,
-                         [this](const NodeId& id) { return id == leaving; }, leads, At(now),
-                         hosted});
+    return {sets.Advance(*nodes.As(1), {replication, voted, accepted,
+                                        [this](const NodeId& id) { return id == leaving; }, leads,
+                                        At(now), hosted}),
+            sets.proposed()};
   }
   // A replica has everything up to there.
   void Confirm(uint8_t replica, uint64_t offset, Epoch term = {5}) {
@@ -51,16 +52,12 @@ struct Fixture {
   }
   // The host waits from now on for all that it is told to wait for.
   void Obey() { replication.obeys_copies = sets.copies()->number; }
-  void Answer(uint8_t voter, const CopySet& set, CopiesRefusal refusal = CopiesRefusal::kNone) {
-    sets.OnAnswer(TestNode(voter), voters.own(), {TestShard(1), set.term, set.version, refusal});
-  }
   // Lets a majority accept what is proposed now.
   void Agree() {
     const auto decision = Advance(options.RankUnit());
     REQUIRE(decision.propose);
     accepted = *decision.propose;
-    Answer(1, accepted);
-    Answer(2, accepted);
+    sets.OnCommitted(accepted);
     Advance();
   }
   // Safe writes are possible, with the replica 8.
@@ -211,32 +208,11 @@ TEST_CASE("no write is safe before a majority of the voters has accepted the fir
   f.Obey();
   const auto decision = f.Advance();
   REQUIRE(decision.propose);
-  f.Answer(1, *decision.propose);
   f.Advance();
   CHECK_FALSE(f.sets.copies()->SafeUpTo(TestNode(1), 100, f.replication.confirmed));
-  f.Answer(2, *decision.propose, CopiesRefusal::kHoldsLater);
-  f.Advance();
-  CHECK_FALSE(f.sets.copies()->SafeUpTo(TestNode(1), 100, f.replication.confirmed));
-  f.Answer(3, *decision.propose);
+  f.sets.OnCommitted(*decision.propose);
   f.Advance();
   CHECK(f.sets.copies()->SafeUpTo(TestNode(1), 100, f.replication.confirmed) == 100);
-}
-
-TEST_CASE("voters agree to a set only if they count each other") {
-  Fixture f;
-  f.sets.OnElected(Epoch{5}, {});
-  f.Confirm(8, 100);
-  f.Advance();
-  f.Obey();
-  const auto decision = f.Advance();
-  REQUIRE(decision.propose);
-  f.Answer(1, *decision.propose);
-  const std::vector<Voter> others{{TestNode(2)}, {TestNode(3)}, {TestNode(4)}};  // 4 replaced 1.
-  f.voters.Learn(others);
-  f.sets.OnAnswer(TestNode(2), VoterSets::Digest(others),
-                  {TestShard(1), decision.propose->term, decision.propose->version});
-  f.Advance();
-  CHECK(f.sets.copies()->state == State::kBeginning);
 }
 
 TEST_CASE("voters agree to each set anew") {
@@ -248,7 +224,7 @@ TEST_CASE("voters agree to each set anew") {
   REQUIRE(f.Advance().propose);
   f.Advance();
   CHECK(f.sets.copies()->agreed == f.accepted);
-  for (const uint8_t voter : {1, 2, 3}) f.Answer(voter, f.accepted);  // Came late.
+  f.sets.OnCommitted(f.accepted);  // Came late.
   f.Advance();
   CHECK(f.sets.copies()->agreed == f.accepted);
 }
@@ -281,8 +257,8 @@ TEST_CASE("a replica confirms nothing to a primary of an earlier term than it kn
   f.nodes[8].term = Epoch{5};
   const auto term = [&f] {
     f.sets.Advance(*f.nodes.As(8),
-                   {f.voters, f.replication, f.voted, f.accepted,
-                    [](const NodeId&) { return false; }, /*leads=*/false, At(f.now)});
+                   {f.replication, f.voted, f.accepted, [](const NodeId&) { return false; },
+                    /*leads=*/false, At(f.now)});
     return f.sets.copies()->term;
   };
   CHECK(term() == Epoch{5});
@@ -334,8 +310,7 @@ TEST_CASE("a copy leaves the set when it keeps a safe write waiting, and not oth
   CHECK(decision.propose->members == Fixture::Copies({}));
   // Until the voters agree it may still be elected.
   CHECK(f.sets.copies()->must_have == Fixture::Copies({8}));
-  f.Answer(2, *decision.propose);
-  f.Answer(3, *decision.propose);
+  f.sets.OnCommitted(*decision.propose);
   f.Advance();
   CHECK(f.sets.copies()->must_have == Fixture::Copies({}));
 }
@@ -394,15 +369,7 @@ TEST_CASE("data that is made anew enters as another copy, and the old one leaves
 TEST_CASE("a primary whose voters voted later stands again, and goes on meanwhile") {
   Fixture f;
   f.Begin();
-  SECTION("this node did") { f.voted = Epoch{6}; }
-  SECTION("another one did") {
-    f.Confirm(9, 100);
-    f.Advance();
-    f.Obey();
-    const auto decision = f.Advance(f.options.RankUnit());
-    REQUIRE(decision.propose);
-    f.Answer(3, *decision.propose, CopiesRefusal::kVotedLater);
-  }
+  f.voted = Epoch{6};
   CHECK(f.Advance().stand);
   CHECK(f.sets.copies()->state == State::kReady);
   f.sets.OnElected(Epoch{7}, {});
@@ -410,18 +377,6 @@ TEST_CASE("a primary whose voters voted later stands again, and goes on meanwhil
   f.voted = Epoch{7};
   CHECK_FALSE(f.Advance().stand);
   CHECK(f.sets.copies()->state == State::kBeginning);
-}
-
-TEST_CASE("a set that nobody answers is proposed again") {
-  Fixture f;
-  f.sets.OnElected(Epoch{5}, {});
-  f.Confirm(8, 100);
-  f.Advance();
-  f.Obey();
-  const auto first = f.Advance();
-  REQUIRE(first.propose);
-  CHECK_FALSE(f.Advance().propose);
-  CHECK(f.Advance(f.options.RankUnit()).propose == first.propose);
 }
 
 TEST_CASE("switched off, the shard gets an open set, so that any copy can be elected again") {
@@ -432,8 +387,7 @@ TEST_CASE("switched off, the shard gets an open set, so that any copy can be ele
   REQUIRE(decision.propose);
   CHECK(decision.propose->open());
   CHECK(f.sets.copies()->state == State::kOff);
-  f.Answer(2, *decision.propose);
-  f.Answer(3, *decision.propose);
+  f.sets.OnCommitted(*decision.propose);
   f.accepted = *decision.propose;
   CHECK_FALSE(f.Advance(absl::Hours(1)).propose);
 }
@@ -487,13 +441,6 @@ TEST_CASE("a restarted primary shows its taint before it is elected") {
   f.accepted = {Epoch{5}, 1, Fixture::Copies({8}), /*tainted=*/true};
   CHECK(f.Advance().stand);
   CHECK(f.sets.copies()->agreed.tainted);
-}
-
-TEST_CASE("the taint of arriving slots outlasts the election of their target") {
-  Fixture f;
-  f.sets.OnTaintedSlots();
-  f.Begin();
-  CHECK(f.accepted.tainted);
 }
 
 TEST_CASE("a primary that goes on without what lost voters knew says so, and tells the voters") {

@@ -5,6 +5,7 @@
 #include <memory>
 #include <vector>
 
+#include "core/node_core.h"
 #include "support/catch.h"
 #include "support/core_with_peers.h"
 

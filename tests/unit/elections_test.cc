@@ -1,5 +1,6 @@
 // What a candidate tells its voters.
 
+#include "core/node_core.h"
 #include "support/catch.h"
 #include "support/core_with_peers.h"
 

@@ -6,7 +6,7 @@
 #include <memory>
 #include <utility>
 
-#include "clusterkit/node_core.h"
+#include "core/node_core.h"
 #include "support/catch.h"
 #include "support/core_with_peers.h"
 

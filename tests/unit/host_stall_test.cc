@@ -1,5 +1,6 @@
 // What a node leaves undone while its host hangs.
 
+#include "core/node_core.h"
 #include "support/catch.h"
 #include "support/core_with_peers.h"
 

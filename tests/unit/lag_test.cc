@@ -296,14 +296,6 @@ TEST_CASE("a standstill for which a call of the state machine is to blame does n
   CHECK(f.scores.Report().empty());
 }
 
-TEST_CASE("beside an older release, a copy has the margin of that release") {
-  Scored f;
-  for (const bool older : {true, false}) {
-    f.scores.OnReleases(older);
-    CHECK(f.scores.Margin({}, /*backlog=*/false) == Milliseconds(older ? 100 : 25));
-  }
-}
-
 TEST_CASE("the worst piece of evidence decides a node's condition") {
   Evidence evidence;
   CHECK(Judge(evidence) == Condition::kHealthy);

@@ -153,7 +153,7 @@ TEST_CASE("of many voters, one that changes its mind on who votes still counts o
   const Options options;
   const auto view = ViewBuilder(101).As(1);
   VoterSets sets;
-  sets.Follow(*view, [](const NodeView&) { return true; });
+  sets.Follow(*view);
   LeaseQuorum quorum(options, sets);
   const auto at = [](int micros) { return At(absl::Microseconds(micros)); };
   const auto answer = [&](uint8_t last, uint64_t counts, int micros) {

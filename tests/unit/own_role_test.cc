@@ -1,5 +1,6 @@
 // What a change of this node's own role means for what it was doing.
 
+#include "core/node_core.h"
 #include "support/catch.h"
 #include "support/core_with_peers.h"
 

@@ -12,8 +12,8 @@
 #include <vector>
 
 #include "absl/strings/str_cat.h"
-#include "clusterkit/placement.h"
 #include "clusterkit/random.h"
+#include "engine/placement/plan.h"
 #include "support/catch.h"
 #include "support/seeds.h"
 #include "unit/test_placement.h"

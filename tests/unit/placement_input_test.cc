@@ -6,8 +6,8 @@
 #include <vector>
 
 #include "absl/status/status.h"
-#include "clusterkit/placement.h"
 #include "clusterkit/random.h"
+#include "engine/placement/plan.h"
 #include "support/catch.h"
 #include "unit/test_placement.h"
 

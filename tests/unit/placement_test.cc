@@ -1,6 +1,6 @@
 // An example for each rule of docs/placement.md.
 
-#include "clusterkit/placement.h"
+#include "engine/placement/plan.h"
 
 #include <algorithm>
 #include <cstdint>

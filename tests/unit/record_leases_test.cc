@@ -175,7 +175,7 @@ struct HostsVoter {
         {proposal.content().Find(Shard(16))->term, 1, {{Replica(1), 1}, {Replica(2), 2}}});
   });
   const Version upgraded =
-      After(mixed, [](Proposal& proposal) { proposal.Edit().swaps_voters = true; });
+      After(mixed, [](Proposal& proposal) { proposal.Edit().short_promises = true; });
   Promises promises{StateOf(mixed), {}, At(0)};
 };
 
@@ -203,7 +203,7 @@ TEST_CASE("a voter makes no long promise that its state file might not imply") {
   CHECK(voter.Back(1, voter.upgraded, 1, /*short_leases=*/false) == Grade::kSafe);
   voter.promises.ToSave(voter.upgraded, At(1));
   const Version again =
-      After(voter.upgraded, [](Proposal& proposal) { proposal.Edit().swaps_voters = false; });
+      After(voter.upgraded, [](Proposal& proposal) { proposal.Edit().short_promises = false; });
   const Report older = HostsVoter::Primary(1, voter.mixed, /*short_leases=*/false);
   CHECK(voter.promises.Back(older, voter.mixed, again, At(11), At(1), At(3)) == Grade::kSafe);
   CHECK(voter.promises.Back(older, again, again, At(11), At(1), At(3)) == Grade::kReads);

@@ -34,17 +34,6 @@ TEST_CASE("the greatest set of half of the old voters comes into force") {
   CHECK_FALSE(SetAfterSwitch(seals, 5).AdmitsCopyAt(Node(1)));
 }
 
-TEST_CASE("a serving primary proves its set if all copies that it waits for take part") {
-  Seals seals{{Node(1), Holding({}, false)}, {Node(2), Holding({}, false)}};
-  Seal& primary = seals[Node(1)];
-  primary.process = 1;
-  primary.agreed = SetOf(2, 2);
-  primary.must_have = primary.agreed.members;
-  CHECK(SetAfterSwitch(seals, 3) == SetOf(2, 2));
-  primary.must_have.push_back(CopyOf(3));
-  CHECK_FALSE(SetAfterSwitch(seals, 3).AdmitsCopyAt(Node(1)));
-}
-
 TEST_CASE("the record outranks what a node that was left out of the switch may have won") {
   Content first = *TwoShards().content;
   CHECK(InForce(first, {}, 3).Find(Shard(1))->term == Epoch{4});

@@ -4,7 +4,7 @@
 #include <vector>
 
 #include "clusterkit/failover_coordinator.h"
-#include "clusterkit/node_core.h"
+#include "core/node_core.h"
 #include "support/catch.h"
 #include "support/view_builder.h"
 
@@ -153,7 +153,7 @@ TEST_CASE("a candidate that got too few votes rests until its voters may vote ag
   const bool voted = GENERATE(false, true);
   if (voted) {
     const Epoch epoch{6};
-    REQUIRE(candidate.self.OnAck(TestNode(2), 0, {TestShard(1), epoch, {}}, At({})));
+    REQUIRE(candidate.self.OnAck(TestNode(2), 0, {TestShard(1), epoch}, At({})));
   }
   CHECK_FALSE(candidate.StandsAt(candidate.options.RoundLength()));
   const absl::Duration again = candidate.self.NextDeadline() - At(candidate.options.RoundLength());

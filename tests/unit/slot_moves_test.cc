@@ -2,6 +2,7 @@
 
 #include <set>
 
+#include "core/node_core.h"
 #include "support/catch.h"
 #include "support/core_with_peers.h"
 

@@ -1,5 +1,6 @@
 // A primary that is to be replaced by plan: for whom it pauses, and what its vote means.
 
+#include "core/node_core.h"
 #include "support/catch.h"
 #include "support/core_with_peers.h"
 
@@ -156,49 +157,6 @@ TEST_CASE("from its vote on a primary does not serve before it hears that nobody
   loser.taking_over = false;
   primary.Hear(loser, FailoverAuthWithdraw{TestShard(1), Epoch{20}});
   CHECK(primary.Serves());
-}
-
-TEST_CASE("a lone voter with safe writes waits for the successor that it made, however long") {
-  const bool safe = GENERATE(true, false);
-  Options options = Options::Loopback();
-  options.safe_writes = safe;
-  Primary primary(1, options);
-  for (const uint8_t n : {8, 9}) {
-    Header replica = primary.HeaderOf(n);
-    replica.safe_writes = safe;
-    primary.Hear(replica);
-  }
-  primary.Report({.progress = kFullCopy, .copy = 10});
-  primary.Advance(absl::Seconds(1));
-  primary.Hear(8, PauseRequest{});
-  primary.Report({.progress = kFullCopy, .obeys_pause = 1, .copy = 10});
-  REQUIRE(primary.Ask(kFullCopy) == VoteRefusal::kNone);
-  primary.ForgetEvents();
-  primary.Kill(8);
-  primary.Advance(20 * primary.core().options().node_timeout);
-  CHECK(primary.core().view().Find(TestNode(8))->health == Health::kFail);
-  CHECK(primary.Serves() == !safe);
-  CHECK(primary.Events<ElectionStarted>().empty());
-  SECTION("or until an operator has it forgotten") {
-    const auto forget = [](NodeCore& core, Instant now) { return core.Forget(TestNode(8), now); };
-    REQUIRE(primary.Do(forget).ok());
-    primary.Advance(absl::Seconds(2));
-    CHECK(primary.Serves());
-  }
-}
-
-TEST_CASE("a lone voter knows after a restart that it made a successor") {
-  ViewBuilder nodes = Primary::Nodes(1);
-  nodes[1].term = Epoch{5};
-  const uint64_t undecided = GENERATE(0, 9);  // Zero: that election was lost.
-  Options options = Options::Loopback();
-  options.safe_writes = true;
-  CoreWithPeers primary(nodes, 1, options,
-                        {{TestShard(1), Epoch{9}, TestNode(8), {}, {Epoch{undecided}, {}, {}}}});
-  primary.Silence(8);
-  primary.Report({.progress = kFullCopy, .copy = 10});
-  primary.Advance(SurelyOver(kLongestRound) * 2);
-  CHECK((primary.core().view().serve_until() > primary.now()) == (undecided == 0));
 }
 
 TEST_CASE("a primary whose old state file makes it a replica keeps its slots for a successor") {

@@ -12,7 +12,7 @@
 #include <variant>
 #include <vector>
 
-#include "clusterkit/placement.h"
+#include "engine/placement/plan.h"
 
 namespace clusterkit::placement::paper {
 

@@ -1,6 +1,6 @@
 // When a new voter may use its vote: one test for each condition.
 
-#include "clusterkit/voter_admission.h"
+#include "engine/gossip/voter_admission.h"
 
 #include "support/catch.h"
 #include "support/new_voter.h"
@@ -25,34 +25,6 @@ TEST_CASE("the only voter has nobody to wait for") {
   f.nodes.slots().MoveAll(TestNode(1), TestNode(2));
   CHECK(f.Look() == NewVoter::kCurrent);
   CHECK_FALSE(f.admission.Abstains());
-}
-
-// The only voter knew alone which copies have the safe writes.
-TEST_CASE("who takes over from the only voter without its vote has to hear it, or an operator") {
-  NewVoter f(2);
-  f.sets_matter = true;
-  f.nodes.slots().MoveAll(TestNode(1), TestNode(2));
-  f.nodes[1].role = Role::kReplica;
-  f.nodes[1].primary = TestNode(2);
-  f.nodes[1].slot_count = 0;
-  const bool elected = GENERATE(false, true);
-  f.admission.OnPromoted({TestNode(1), elected, /*was_admitted=*/true});
-  CHECK(f.Look().has_value() == elected);
-  if (elected) return;
-  SECTION("the voter that it replaced tells") { CHECK(f.Answer(1)); }
-  SECTION("an operator does without it") {
-    CHECK(f.admission.GiveUpLearning());
-    CHECK(f.Look());
-  }
-  SECTION("an operator does without it after a restart") {
-    VoterAdmission restarted(f.sets, f.admission.memory());
-    f.admission = restarted;
-    f.AddPredecessor();
-    f.nodes[9].slot_count = 0;
-    CHECK_FALSE(f.Look());
-    CHECK(f.admission.GiveUpLearning());
-    CHECK(f.Look());
-  }
 }
 
 TEST_CASE("an answer does not help a new voter") {
@@ -88,9 +60,8 @@ TEST_CASE("voters that have to hear others tell nothing, unless nobody else is t
   NewVoter f(5);
   f.Look();
   Header fresh = NewVoter::Settled(3);
-  const bool confirms = GENERATE(false, true);
-  fresh.abstaining = !confirms;
-  fresh.lost_voters = confirms;
+  const bool confirms = false;
+  fresh.abstaining = true;
   CHECK_FALSE(f.Answer(fresh, confirms));
   fresh.sender = TestNode(4);
   CHECK_FALSE(f.Answer(fresh, confirms));
@@ -200,10 +171,25 @@ TEST_CASE("an operator who lets a replica take over answers for it that the prim
   CHECK(f.Answer(1));
 }
 
+TEST_CASE("a witness does not admit itself before it has met its cluster") {
+  NewVoter f;
+  f.nodes.slots().Release(TestNode(2));
+  f.nodes[2].voting = Voting::kWitness;
+  const ViewBuilder cluster = f.nodes;
+  f.nodes.Remove(1);
+  f.nodes.Remove(3);
+  CHECK_FALSE(f.Look());
+  CHECK(f.admission.Abstains());
+  f.nodes = cluster;
+  CHECK_FALSE(f.Look());
+  CHECK_FALSE(f.Answer(1));
+  CHECK(f.Answer(3));
+}
+
 TEST_CASE("an admitted voter stays one over a restart, others begin anew") {
   NewVoter f;
   VoterAdmission restarted(f.sets, {.admitted = true});
-  CHECK_FALSE(restarted.OnView(*f.nodes.As(2), /*sets_matter=*/false, NewVoter::kCurrent, At({})));
+  CHECK_FALSE(restarted.OnView(*f.nodes.As(2), NewVoter::kCurrent, At({})));
   CHECK_FALSE(restarted.Abstains());
   CHECK(restarted.memory().admitted);
 }

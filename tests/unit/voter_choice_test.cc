@@ -81,13 +81,6 @@ TEST_CASE("a failed voter is swapped for its successor in one joint change") {
   CHECK(Changes("aBc", "123").empty());
 }
 
-TEST_CASE("without swaps a failed voter goes in two steps, which leave no list of two") {
-  CHECK(Changes("aBcd", "123", {.swaps = false}) == "1234 134");
-  CHECK(Changes("aBcdef", "12345", {.swaps = false}) == "1345 13456");
-  CHECK(Changes("aabc", "123", {.swaps = false}) == "1234 134");
-  CHECK(Changes("abcDE", "12345", {.swaps = false}).empty());
-}
-
 TEST_CASE("a swap is called off if the incoming voter is worse off than the outgoing one") {
   CHECK(Changes("abcD", "13(2>4)") == "123");
   CHECK(Changes("aBc", "13(2>4)") == "123");
@@ -153,7 +146,7 @@ TEST_CASE("the list of voters comes to rest, wherever the members are") {
       zones += "xyz"[rng.Below(3)];
     }
     CAPTURE(hosts, zones);
-    CHECK(Changes(hosts, "123", {.swaps = i % 2 == 0}, zones).size() < 80);
+    CHECK(Changes(hosts, "123", {}, zones).size() < 80);
   }
 }
 

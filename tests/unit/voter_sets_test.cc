@@ -65,7 +65,6 @@ TEST_CASE("who does not say whom it counts is taken to agree with this node") {
   VoterSets sets;
   sets.Follow(Members({1, 2, 3}));
   CHECK(sets.Knows(0));
-  CHECK_FALSE(sets.Doubts(0, TestNode(3)));
   CHECK(sets.MajoritySince({{TestNode(1), 0, At({})}, {TestNode(2), 0, At({})}}));
 }
 
@@ -93,33 +92,6 @@ TEST_CASE("what a voter answered in its first time as a voter does not count wit
   CHECK_FALSE(sets.MajoritySince({Answer(1, first), Answer(2, again)}));
   CHECK(sets.MajoritySince({Answer(1, again), Answer(2, again)}));
   CHECK(sets.MajoritySince({Answer(2, first), Answer(3, again)}));  // Both count both.
-}
-
-TEST_CASE("a majority can be asked for a certain voter") {
-  const Ids voters = Members({1, 2, 3}), after = Members({2, 3, 9});
-  VoterSets sets;
-  sets.Follow(voters);
-  sets.Learn(after);
-  const auto is = [](uint8_t n) {
-    return [n](const VoterSets::Answer& answer) { return answer.voter == TestNode(n); };
-  };
-  const std::vector<VoterSets::Answer> answers{Answer(1, voters), Answer(2, after),
-                                               Answer(3, after)};
-  CHECK(sets.HasMajorityWith(answers, is(2)));
-  CHECK_FALSE(sets.HasMajorityWith(answers, is(1)));  // Those who answered do not count it.
-}
-
-TEST_CASE("whoever doubts a voter does not count together with it") {
-  const Ids all = Members({1, 2, 3, 4, 5});
-  Ids doubts = all;
-  doubts[4].turn = 0;
-  VoterSets sets;
-  sets.Follow(all);
-  sets.Learn(doubts);
-  CHECK(sets.Doubts(VoterSets::Digest(doubts), TestNode(5)));
-  CHECK_FALSE(sets.Doubts(VoterSets::Digest(doubts), TestNode(4)));
-  CHECK_FALSE(sets.MajoritySince({Answer(1, all), Answer(2, doubts), Answer(5, all)}));
-  CHECK(sets.MajoritySince({Answer(1, all), Answer(2, doubts), Answer(3, all)}));
 }
 
 TEST_CASE("what this node counted before is known, since peers may still count so") {

@@ -1,6 +1,7 @@
 // The voter's side of FailoverCoordinator: one test for each reason to refuse.
 
 #include "clusterkit/failover_coordinator.h"
+#include "engine/gossip/vote_ledger.h"
 #include "support/catch.h"
 #include "support/view_builder.h"
 
@@ -188,15 +189,6 @@ TEST_CASE("only voters vote, and only in rounds of lawful length") {
   FailoverAuthRequest request = f.Request(10);
   request.round = kLongestRound + Milliseconds(1);
   CHECK(f.Ask(8, request) == VoteRefusal::kRoundTooLong);
-}
-
-TEST_CASE("a primary keeps its place although a replica has more records") {
-  Fixture f;
-  f.nodes.Set(1, Health::kOnline);
-  f.voter.OnProgress(TestNode(9), {Epoch{1}, 101, true}, TestNode(1));
-  FailoverAuthRequest request = f.Request(10);
-  request.primary_consents = true;
-  CHECK(f.Ask(1, request) == VoteRefusal::kNone);
 }
 
 TEST_CASE("a fresher sibling is not awaited for ever when a living primary asks for a successor") {

@@ -115,9 +115,7 @@ TEST_CASE("the answers of a node have their golden bytes") {
   const Table::Run upper{{SlotId{8192}, SlotId{16383}}, 1, {0}};
   const Table table{.nodes = {first, second}, .runs = {lower, upper}, .zones = {"a", "b"}};
   const Version version{.cluster = 0x0102030405060708, .generation = 1, .number = 42};
-  const Hello released{"shop", 524288, 1048576, /*names_owners=*/true, /*extends_reads=*/true};
-  Hello hello = released;
-  hello.tracks_calls = true;
+  const Hello hello{"shop", 524288, 1048576};
 
   const Page page{.answers = {{SlotId{7}, "a"}, {SlotId{258}, "bc"}}, .next = 5461};
   const Page last_page{.next = kSlotCount};
@@ -130,9 +128,8 @@ TEST_CASE("the answers of a node have their golden bytes") {
   CHECK((ParseOwner(FormatOwner(owner)).value() == owner));
 
   const std::map<std::string, Answers> frames = {
-      {"hello_0_3", {.time = kNewYear, .hello = released, .table = table}},
       {"hello", {.time = kNewYear, .hello = hello, .table = table, .version = version}},
-      {"alive", {.time = kNewYear, .lacks_once = true}},
+      {"alive", {.time = kNewYear}},
       {"done", {.answers = {{1, Kind::kDone, "1"}, {3, Kind::kDone}}, .time = kNewYear}},
       {"elsewhere",
        {.answers = {{1, Kind::kElsewhere, "", second}, {2, Kind::kElsewhere, "", {"", 7002}}},

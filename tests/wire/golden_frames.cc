@@ -114,20 +114,14 @@ Message WithVoters() {
   return message;
 }
 
-CopySet Copies() {
-  return {Epoch{9}, 2, {{GoldenNode(1), 0x1122334455667788}, {GoldenNode(3), 7}}, false};
-}
-
-// The answer to a PING that asks for sets of copies.
-Message WithCopies() {
+// The answer to a PING that asks for the voters.
+Message WithTurns() {
   Message message = Pong();
   message.header.term = Epoch{9};
   message.header.safe_writes = true;
   message.header.voter_turn = 3;
   auto& body = std::get<Heartbeat>(message.body);
   body.voters = {{GoldenNode(1), 3}, {GoldenNode(2)}};
-  body.copies = {{GoldenShard(4), Epoch{10}, GoldenNode(3), Copies()}};
-  body.more_copies = true;
   return message;
 }
 
@@ -214,7 +208,7 @@ std::vector<GoldenFrame> GoldenFrames() {
       {"ping_with_details", "PING with names and two tags", WithDetails()},
       {"ping_forgotten", "PING with a node to forget", WithForgotten()},
       {"pong_voters", "PONG that names the voters", WithVoters()},
-      {"pong_copies", "PONG with a set of copies, and with voters in later turns", WithCopies()},
+      {"pong_turns", "PONG with voters in later turns", WithTurns()},
       {"ping_empty", "PING of defaults", Plain(Heartbeat{})},
       {"meet_extreme", "MEET, every field at an extreme", ExtremeHeartbeat()},
       {"suspicion", "Suspicion of one node, retraction for another",
@@ -228,11 +222,6 @@ std::vector<GoldenFrame> GoldenFrames() {
       {"auth_request", "Vote request for one range", Plain(Request())},
       {"auth_request_extreme", "Vote request, every field at an extreme", Plain(ExtremeRequest())},
       {"auth_ack", "Vote", Plain(FailoverAuthAck{GoldenShard(4), Epoch{8}})},
-      {"auth_ack_copies", "FAILOVER_AUTH_ACK with the set of copies that the voter holds",
-       Plain(FailoverAuthAck{GoldenShard(4), Epoch{10}, Copies()})},
-      {"copies", "a set of copies is proposed", Plain(CopiesProposal{Copies()})},
-      {"copies_answer", "and refused",
-       Plain(CopiesAnswer{GoldenShard(4), Epoch{9}, 2, CopiesRefusal::kVotedLater})},
       {"auth_refusal", "Refusal with a hint", Plain(refusal)},
       {"auth_refusal_extreme", "Refusal, every field at an extreme", Plain(last_refusal)},
       {"auth_withdraw", "Withdrawal", Plain(FailoverAuthWithdraw{GoldenShard(4), Epoch{8}})},

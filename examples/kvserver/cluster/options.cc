@@ -55,7 +55,6 @@ clusterkit::Options OptionsFor(const Config& config) {
   } else if (config.safe_writes == SafeWritesMode::kAuto) {
     options.min_copies = 1;  // As in Redis, the last copy serves alone.
   }
-  options.allow_record = config.safe_writes_record;
   options.max_voters = static_cast<int>(config.safe_writes_max_voters);
   if (config.safe_writes_copy_timeout > 0) {
     options.copy_timeout = absl::Milliseconds(config.safe_writes_copy_timeout);

@@ -8,7 +8,7 @@
 
 #include "clusterkit/cluster_view.h"
 #include "clusterkit/metrics.h"
-#include "clusterkit/node_core.h"
+#include "clusterkit/node_status.h"
 #include "kvserver/server/config.h"
 #include "kvserver/server/reply_writer.h"
 

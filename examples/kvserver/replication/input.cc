@@ -172,16 +172,7 @@ void ReplicationReplica::GoOnline() {
 }
 
 bool ReplicationReplica::ConsumeSnapshot() {
-  const bool at_start = incoming_->decoder.offset() == 0 && !incoming_->first_release;
-  if (at_start && !Input().empty() && FirstReleaseDecoder::Begins(Input()[0])) {
-    incoming_->first_release.emplace(&incoming_->keyspace);
-  }
-  if (incoming_->first_release) return ConsumeWith(*incoming_->first_release);
-  return ConsumeWith(incoming_->decoder);
-}
-
-template <typename Decoder>
-bool ReplicationReplica::ConsumeWith(Decoder& decoder) {
+  RdbDecoder& decoder = incoming_->decoder;
   if (decoder.complete()) return ConsumeEndMark();
   const absl::StatusOr<size_t> taken = decoder.Read(Input());
   if (!taken.ok()) {
@@ -214,9 +205,9 @@ bool ReplicationReplica::ConsumeEndMark() {
   GoOnline();
   const std::unique_ptr<Incoming> incoming = std::exchange(incoming_, nullptr);
   Log(LogLevel::kNotice, absl::StrCat("PRIMARY <-> REPLICA sync: Finished with success, ",
-                                      incoming->contents().keys, " keys"));
+                                      incoming->decoder.contents().keys, " keys"));
   server_.keyspace().TakeOver(incoming->keyspace);
-  owner_.OnLoaded(incoming->contents().head, std::exchange(stream_id_, {}), offset_);
+  owner_.OnLoaded(incoming->decoder.contents().head, std::exchange(stream_id_, {}), offset_);
   SendAck();
   return socket_ != nullptr;
 }

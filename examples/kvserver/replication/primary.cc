@@ -65,7 +65,6 @@ void ReplicationPrimary::Attach(Client& client, const Position& position) {
   replica.host = announced.host.empty() ? HostOf(client.address) : announced.host;
   replica.port = announced.port;
   replica.by_psync = position.by_psync;
-  replica.first_release = announced.first_release();
   replica.last_heard_ms = NowMs();
   client.kind = ClientKind::kReplica;
   Log(LogLevel::kNotice, absl::StrCat("Replica ", Name(replica), " asks for synchronization"));
@@ -76,7 +75,7 @@ void ReplicationPrimary::Attach(Client& client, const Position& position) {
     replica.acked = replica.sent = static_cast<uint64_t>(position.next) - 1;
     absl::StrAppend(&client.reply, "+CONTINUE ", data_.stream_id);
     // Beyond Redis, what tells the replica which history it enters, and where.
-    if (announced.history || replica.first_release) {
+    if (announced.history) {
       absl::StrAppend(&client.reply, " ", data_.progress.history.value, " ", data_.history_start());
     }
     client.reply += "\r\n";
@@ -216,11 +215,8 @@ void ReplicationPrimary::StartSnapshot() {
   end_mark_ = RandomReplicationId();
   const std::string answer =
       absl::StrCat("+FULLRESYNC ", data_.stream_id, " ", data_.progress.offset, "\r\n");
-  // Replicas that need the other form wait for the next snapshot.
-  const bool first_release =
-      std::ranges::find(replicas_, State::kWaiting, &Replica::state)->first_release;
   for (Replica& replica : replicas_) {
-    if (replica.state != State::kWaiting || replica.first_release != first_release) continue;
+    if (replica.state != State::kWaiting) continue;
     replica.state = State::kSyncing;
     replica.held.Start(data_.progress.offset);
     if (replica.by_psync) server_.FindClient(replica.id)->reply += answer;
@@ -228,15 +224,10 @@ void ReplicationPrimary::StartSnapshot() {
   SendTo(State::kSyncing, absl::StrCat("$EOF:", end_mark_, "\r\n"));
   Keyspace& keyspace = server_.keyspace();
   checksum_ = 0;
-  if (first_release) {
-    first_release_encoder_.emplace(&chunk_, data_.progress.history.value);
-  } else {
-    encoder_.emplace(&chunk_, server_.persistence().Head().value_or(RdbHead()), keyspace.size(),
-                     keyspace.expiring_size());
-  }
-  keyspace.StartSnapshot([this](const Entry& entry, bool whole) {
-    return encoder_ ? encoder_->Add(entry, whole) : first_release_encoder_->Add(entry, whole);
-  });
+  encoder_.emplace(&chunk_, server_.persistence().Head().value_or(RdbHead()), keyspace.size(),
+                   keyspace.expiring_size());
+  keyspace.StartSnapshot(
+      [this](const Entry& entry, bool whole) { return encoder_->Add(entry, whole); });
   snapshot_timer_.Start(kStepIntervalMs, kStepIntervalMs);
   AdvanceSnapshot();
 }
@@ -257,10 +248,10 @@ void ReplicationPrimary::AdvanceSnapshot() {
   while (more && chunk_.size() < kChunk && uv_hrtime() < deadline) {
     more = server_.keyspace().AdvanceSnapshot(kEntriesPerStep);
   }
-  if (!more) encoder_ ? encoder_->Finish() : first_release_encoder_->Finish();
+  if (!more) encoder_->Finish();
   checksum_ = Crc64(chunk_, checksum_);
   if (!more) {
-    if (encoder_) PutLittleEndian(chunk_, checksum_);
+    PutLittleEndian(chunk_, checksum_);
     chunk_ += end_mark_;
   }
   std::string bytes;
@@ -271,9 +262,8 @@ void ReplicationPrimary::AdvanceSnapshot() {
 
 void ReplicationPrimary::FinishSnapshot() {
   snapshot_timer_.Stop();
-  if (!encoder_ && !first_release_encoder_) return;
+  if (!encoder_) return;
   encoder_.reset();
-  first_release_encoder_.reset();
   chunk_.clear();
   if (server_.keyspace().snapshot_active()) server_.keyspace().CancelSnapshot();
   for (Replica& replica : replicas_) {

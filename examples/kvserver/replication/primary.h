@@ -12,7 +12,6 @@
 #include "kvserver/commands/command.h"
 #include "kvserver/data/rdb_encoder.h"
 #include "kvserver/replication/backlog.h"
-#include "kvserver/replication/first_release_snapshot.h"
 #include "kvserver/replication/state.h"
 #include "kvserver/server/client.h"
 #include "kvserver/server/loop_handles.h"
@@ -48,7 +47,6 @@ class ReplicationPrimary {
     std::string host;
     int64_t port = 0;           // where it serves clients
     bool by_psync = true;       // see Position
-    bool first_release = false;  // see Announcement
     ReplicationBacklog held;    // stream since its snapshot began, if it gets one
     uint64_t sent = 0;          // offset, while it is catching up
     uint64_t acked = 0;         // offset
@@ -70,8 +68,6 @@ class ReplicationPrimary {
     std::string host;        // empty: the address that it came from
     std::string primary_id;  // whom it looks for; empty: it did not say
     bool history = false;    // understands in which history it goes on
-    // Only a kvserver names its primary, and only that of the first release lacks the capability.
-    bool first_release() const { return !primary_id.empty() && !history; }
   };
 
   ReplicationPrimary(Server& server, DataState& data);
@@ -129,9 +125,8 @@ class ReplicationPrimary {
   int64_t last_ping_ms_ = 0;
   int64_t last_newline_ms_ = 0;
 
-  // One of the two, while a snapshot is taken.
+  // While a snapshot is taken.
   std::optional<RdbEncoder> encoder_;
-  std::optional<FirstReleaseEncoder> first_release_encoder_;
   std::string chunk_;                  // encoded, not given to the sockets yet
   uint64_t checksum_ = 0;
   std::string end_mark_;

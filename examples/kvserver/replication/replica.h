@@ -15,7 +15,6 @@
 #include "clusterkit/uv/lookup.h"
 #include "kvserver/data/keyspace.h"
 #include "kvserver/data/rdb_decoder.h"
-#include "kvserver/replication/first_release_snapshot.h"
 #include "kvserver/replication/state.h"
 #include "kvserver/server/client.h"
 #include "kvserver/server/resp_parser.h"
@@ -99,10 +98,6 @@ class ReplicationReplica {
     explicit Incoming(bool slot_index);
     Keyspace keyspace;
     RdbDecoder decoder;
-    std::optional<FirstReleaseDecoder> first_release;  // used instead, if the primary is that old
-    const RdbContents& contents() const {
-      return first_release ? first_release->contents() : decoder.contents();
-    }
     bool has_begun = false;
     std::string end_mark;  // behind it; empty: its size was announced
     uint64_t size = 0;
@@ -125,8 +120,6 @@ class ReplicationReplica {
   // Each handles what is at the front of the input; false: more is needed, or the link is gone.
   bool ConsumeHandshakeLine();
   bool ConsumeSnapshot();
-  template <typename Decoder>
-  bool ConsumeWith(Decoder& decoder);
   bool ConsumeEndMark();
   bool ConsumeStream();
   bool ProvesPrimary(std::string_view answer) const;

@@ -151,7 +151,6 @@ struct Config {
   bool cluster_has_safe_writes = false;  // No directive sets this: see ClusterMode.
   int64_t safe_writes_min_copies = 0;    // 0: one with kAuto, and otherwise two
   int64_t safe_writes_copy_timeout = 0;  // milliseconds; 0: follows from cluster-node-timeout
-  bool safe_writes_record = true;
   int64_t safe_writes_max_voters = 5;
   int64_t min_replicas_to_write = 0;
   int64_t min_replicas_max_lag = 10;  // seconds

@@ -420,7 +420,6 @@ std::vector<Directive> MakeDirectives() {
       Number("safe-writes-max-voters", &Config::safe_writes_max_voters, {1, 15}),
       Number("safe-writes-min-copies", &Config::safe_writes_min_copies,
              {0, int64_t{clusterkit::kMaxCopies}}),
-      YesNo("safe-writes-record", &Config::safe_writes_record, Change::kNever),
       Text("pidfile", &Config::pidfile, Change::kNever),
       Number("port", &Config::port, kPort, Change::kNever),
       YesNo("protected-mode", &Config::protected_mode),

@@ -103,7 +103,6 @@ struct CallOptions {
 // - OutOfRange: the answer to a read is too long.
 // - Cancelled: CallOptions::stop has ended the call, or the client was destroyed.
 // - FailedPrecondition: a callback made a blocking call, or a forked child made any call.
-// - Unimplemented: the node runs an earlier release, which lacks this kind of call.
 // - Any code with which your state machine has failed the request.
 class Client {
  public:
@@ -157,8 +156,7 @@ class Client {
   // The address, id, fencing token and metadata of a slot's owner. See client_protocol.h.
   using Owner = client::Owner;
   // Asks which process owns a slot, in a Group or in a service (see grant.h). The owner itself
-  // answers, so the call waits while the slot has no owner. Returns Unimplemented if a node runs
-  // release 0.2.
+  // answers, so the call waits while the slot has no owner.
   absl::StatusOr<Owner> OwnerOf(Target target, const CallOptions& options = {});
 
   // These work like Write and Read, but do not block. If they return OK, `done` is called exactly

@@ -17,7 +17,7 @@
 #include "clusterkit/cluster_view.h"
 #include "clusterkit/http/event_ring.h"
 #include "clusterkit/metrics.h"
-#include "clusterkit/node_core.h"
+#include "clusterkit/node_status.h"
 
 namespace clusterkit::http {
 

@@ -113,7 +113,7 @@ class RocksStore : public StateMachine {
   // Your function that answers a query, as StateMachine::Read() does.
   using AnswerQuery = std::function<std::string(const SlotData& data, std::string_view query)>;
 
-  // Opens or creates the database of a single shard. Most services use ForEachShard() instead.
+  // Opens or creates a database for a single state machine. A Server needs ForEachShard() instead.
   //
   // A write that a power cut interrupted before its sync is dropped. A damaged database is renamed
   // to PATH.damaged-N and replaced with an empty one, which the other copies then fill. Delete the
@@ -131,8 +131,7 @@ class RocksStore : public StateMachine {
                                                           ApplyRecord apply, AnswerQuery answer);
   // Returns the state machines for Server::Start, one for each shard on this node. Each shard is a
   // column family of one database in PATH.shards, so the shards share disk syncs, the block cache
-  // and 256 MiB for memtables. If that database is damaged, all of its shards are set aside. A
-  // Server without seeds has only one shard, which is kept in PATH.
+  // and 256 MiB for memtables. If that database is damaged, all of its shards are set aside.
   //
   // This call opens nothing yet. The errors of Open() are returned later by StateMachines::Stored()
   // and StateMachines::Open(), and `configure` and `on_notice` run on the threads of those calls.

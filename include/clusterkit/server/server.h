@@ -50,7 +50,7 @@ struct ServerOptions {
   //           [--log-level=LEVEL] [--node-timeout=TIME] [--quick-detection=on|off]
   //           [--replace-after=TIME] [--slow-after=TIME] [--reads=auto|confirmed|lease]
   //           [--primary-zones=NAMES] [--min-zones=1|2] [--open-clients]
-  //           [--open-bus] [--no-operators] [--no-crash-evidence] [--no-record]
+  //           [--open-bus] [--no-operators] [--no-crash-evidence] [--export=DIR]
   // --help explains each flag. The first ADDRESS is this node's own. An address is HOST:PORT, or
   // just a PORT of 127.0.0.1. If the node's own address is a loopback address, `node` starts from
   // Options::Loopback(). A value may also follow its flag as the next argument, and a switch may be
@@ -72,16 +72,6 @@ struct ServerOptions {
   // Where it listens, if that is not `host`: "0.0.0.0", behind a NAT. An empty text stands for all
   // addresses of the machine, of IPv4 and, if it has that, of IPv6.
   std::optional<std::string> listen_host;
-  // An older mode: see docs/internals/older_modes.md. New programs set `seeds` and leave this
-  // empty. The founders are the first nodes of the cluster, as clients reach them, in any order and
-  // spelling. If all founders list them in the same order, the first ones become the primaries.
-  // FromCommandLine() takes them from the addresses after the node's own, which may be joined by
-  // commas. With neither founders nor seeds, an operator places this node by the functions of
-  // node().
-  std::vector<Endpoint> founders;
-  // The number of copies of each shard's data in that older mode, where unset means 2. With seeds,
-  // see `copies_with_seeds`.
-  std::optional<int> copies = std::nullopt;
   // Connections of clients at a time. More are told REFUSED, and closed. Half of the files that the
   // process may open (ulimit -n) are kept for other uses, such as other nodes, whatever this says.
   // A client that has Options::max_link_queue_bytes of answers to read is hung up on.
@@ -104,7 +94,7 @@ struct ServerOptions {
   // A notice may quote a client or a state machine, so log it through PrintableText().
   ServiceOptions service;
   // For a log: hears what happens in the cluster, on the server's thread. Must not block. May be
-  // null. A node with many shards has no role or slots of its own, and tells of none: see
+  // null. A node has no role or slots of its own, and tells of none: see
   // `on_record_event` and ServiceOptions::grants.
   std::function<void(const Event&)> on_event;
   // Called for each RecordEvent of the node, on the loop's thread. May be null. Warnings also go to
@@ -113,7 +103,7 @@ struct ServerOptions {
   // The addresses of some present or future nodes, as clients reach them, in any order and
   // spelling. This node joins their cluster; see `bootstrap` for how a new one begins. See
   // Service::Join, and Service::Seeds for the limits. A DNS name may have several addresses, or
-  // none yet, because it is looked up repeatedly on another thread. Needs Options::allow_record.
+  // none yet, because it is looked up repeatedly on another thread. Required.
   std::vector<Endpoint> seeds = {};
   // How many distinct nodes a bootstrap needs. 0 means the number of distinct seeds, and at least
   // three if a seed is a DNS name.
@@ -121,11 +111,10 @@ struct ServerOptions {
   // Whether a new cluster waits for `clusterkit-ctl ADDRESS bootstrap`. Unset means that it does,
   // unless the node and all seeds have loopback addresses and the node keeps no data on disk.
   std::optional<BootstrapMode> bootstrap = std::nullopt;
-  // The number of copies of each shard's data, counting the primary, in a cluster that bootstraps
-  // from seeds. 1 or more. Unset means `copies`, or 3 if that is unset too.
-  std::optional<int> copies_with_seeds = std::nullopt;
-  // Nodes of one zone may fail together, so voters are spread over the zones, and with seeds the
-  // copies of a shard are. It becomes NodeDetails::kZone: at most 512 bytes of UTF-8 without
+  // The number of copies of each shard's data, counting the primary. From 1 to kMaxCopies.
+  int copies = 3;
+  // Nodes of one zone may fail together, so the voters and the copies of each shard are spread over
+  // the zones. It becomes NodeDetails::kZone: at most 512 bytes of UTF-8 without
   // control characters. Empty: what `node` says.
   std::string zone = {};
   // Nodes of different names refuse each other. At most 64 bytes. Empty: what `node` says.
@@ -172,6 +161,9 @@ struct ServerOptions {
   // must not block. Null: the log goes to standard error, unless you have set `service.on_notice`.
   std::function<void(const LogLine&)> on_log = nullptr;
   LogLevel log_level = LogLevel::kInfo;  // Lines below this level are left out.
+  // For a stopped node of a cluster with one shard in each process: Server::Start saves its data in
+  // this new folder for `clusterkit-ctl merge`, and starts no node. See docs/versioning.md.
+  std::string export_to = {};
 };
 
 inline ServerOptions ServerOptions::ForGroup() {
@@ -184,17 +176,13 @@ inline ServerOptions ServerOptions::ForGroup() {
 // calls Start() and Run(). docs/process.md tells of descriptors, signals, fork() and exit().
 class Server {
  public:
-  // Starts a node that holds only one shard, which is an older mode
-  // (docs/internals/older_modes.md). New programs use the next overload. `machine` must outlive the
-  // server. Returns an error if the options are invalid, or if the state file, a socket or a thread
-  // fails. Returns FailedPrecondition if a node to contact is on another machine, and neither
-  // `security` nor Options::open_bus is set.
-  static absl::StatusOr<std::unique_ptr<Server>> Start(const ServerOptions& options,
-                                                       StateMachine* machine);
-  // Starts a node that holds many shards, which the cluster places by itself (see Service).
-  // `machines` must outlive the server. Without seeds, or with the data of a node that had none,
-  // the node holds one shard as above. Returns the errors above and those of `machines`, and
-  // FailedPrecondition if the node has the data of many shards but no seeds.
+  // Starts a node whose shards the cluster places by itself (see Service). `machines` must outlive
+  // the server. Returns an error if the options are invalid, or if `machines`, the state file, a
+  // socket or a thread fails.
+  //
+  // FailedPrecondition: a seed is on another machine, and neither `security` nor Options::open_bus
+  // is set; or the node's files are of a cluster with one shard in each process.
+  // Cancelled: ServerOptions::export_to was set, and the export is complete.
   static absl::StatusOr<std::unique_ptr<Server>> Start(const ServerOptions& options,
                                                        StateMachines& machines);
   ~Server();

@@ -35,12 +35,9 @@ class ServerThread {
   // A function that Post() or Call() runs on the server's thread.
   using Task = absl::AnyInvocable<void(Server&)>;
 
-  // These start the server as Server::Start() does, and return the same errors. They return as soon
+  // Starts the server as Server::Start() does, and returns the same errors. It returns as soon
   // as the server listens, or with Internal if `setup` throws. The state machines, and all objects
   // that the options point to, must stay alive until the server has ended.
-  static absl::StatusOr<std::unique_ptr<ServerThread>> Start(const ServerOptions& options,
-                                                             StateMachine* machine,
-                                                             const Setup& setup = nullptr);
   static absl::StatusOr<std::unique_ptr<ServerThread>> Start(const ServerOptions& options,
                                                              StateMachines& machines,
                                                              const Setup& setup = nullptr);

@@ -11,7 +11,7 @@
 
 namespace clusterkit {
 
-// For a service with many shards. See docs/placement.md.
+// For a service. See docs/placement.md.
 struct PlacementOptions {
   static constexpr int kMaxShards = 512;
 
@@ -22,8 +22,7 @@ struct PlacementOptions {
   // This node's share of data and primaries, beside that of others. 1 to 10,000.
   int weight = 100;
   // The copies of a node that is away for so long are made anew elsewhere. Longer than zero, and in
-  // effect at least Options::node_timeout. The controller goes by its own value. With one shard in
-  // each process this is the only option that applies, and the process of a guest goes by its own.
+  // effect at least Options::node_timeout. The controller goes by its own value.
   absl::Duration replace_after = absl::Minutes(5);
   // At most four copies are filled at a time, and each snapshot that this node sends gets a quarter
   // of this. 0: no limit.

@@ -21,41 +21,45 @@ struct ServiceReport {
     CountBy<Outcome::Kind> outcomes;
     Histogram latency;  // From the call to its answer, of those that were done.
   };
+  // A copy that is connected to the leader of its shard.
+  struct Replica {
+    NodeId node;
+    uint64_t records = 0;  // Zero until it has all slots.
+    int slots_copied = kSlotCount;
+  };
+
   struct Shard {
-    // With one shard in each process it has no bytes, and a copy that is not in sync is behind. A
-    // copy may then be that of a guest: see Service::kGuestOf.
     placement::Shard placed;
     bool tainted = false;  // See CopySet::tainted.
 
     // Only the node that leads the shard knows the rest.
     bool led_here = false;
-    uint64_t records = 0;                            // Since the shard began.
-    std::vector<Service::Status::Replica> replicas;  // Those that are connected.
-    int slots_to_move = 0;                           // To other shards.
-    bool restoring = false;                          // See Service::Status::restoring.
+    uint64_t records = 0;  // Since the shard began.
+    std::vector<Replica> replicas;
+    int slots_to_move = 0;   // To other shards.
+    bool restoring = false;  // The shard does not have all of its InitialData yet.
 
     bool lost_here = false;  // The in-sync set names a copy at this node, whose data is gone.
 
-    // With many shards in each process, of the requests that were done here:
+    // Of the requests that were done here:
     uint64_t requests = 0;             // Since this node has opened its copy.
     absl::Duration waited;             // The sum of their latencies.
     uint64_t requests_per_second = 0;  // In the last five seconds, as is:
     absl::Duration mean_latency;
 
-    // With many shards in each process, if this node has a complete copy of the shard: the slots
-    // that have left that copy, and all slots that it has not received if a split made the shard.
+    // If this node has a complete copy of the shard: the slots that have left that copy, and
+    // all slots that it has not received if a split made the shard.
     SlotSet absent_here;
   };
 
   Requests reads, writes;
   std::vector<Shard> shards;  // Of the whole cluster. Ascending by id.
-  bool leaving = false;       // Node::Leave is under way, in a cluster with a record.
-  bool many_shards = false;   // In each process. Otherwise the two fields below mean nothing.
+  bool leaving = false;       // Node::Leave is under way.
   // What placement would go by if this node were the controller. `paused`: by this node, or the
   // cluster.
   placement::Policy policy;
   bool yields = false;  // See Service::YieldPrimaries.
-  int copies = 0;       // That this node was told to keep. Zero without many shards.
+  int copies = 0;       // That this node was told to keep.
   std::optional<StateMachines::Space> space;
   // By so much this node's wall clock is ahead of the time that it agrees on with its peers, or
   // behind. Zero: by less than 5 s.

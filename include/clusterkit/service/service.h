@@ -39,8 +39,6 @@
 
 namespace clusterkit {
 
-class GuestPorts;
-
 enum class Safety : uint8_t {
   // Answered when no failover can take back the write, or what was read. Takes a round trip to the
   // other copies.
@@ -105,8 +103,8 @@ enum class ReadMode : uint8_t {
   // clock. The successor of a silent leader serves at once. A fast read at a leader that is cut
   // off or was paused may then miss the successor's writes, for up to Options::ServeLease().
   kConfirmed,
-  // Reads need no round trip. The successor of a silent leader waits for about node_timeout. With
-  // many shards in each process and Options::quick_detection set, it waits for about 2.5 s.
+  // Reads need no round trip. The successor of a silent leader waits for about node_timeout, or
+  // for about 2.5 s with Options::quick_detection set.
   kByLease,
 };
 
@@ -134,8 +132,7 @@ struct ServiceOptions {
   // For a log: hears once of each trouble of this node, with its cause and the way out. It is
   // called on the loop's thread, and must neither block nor call the service. May be null.
   std::function<void(const absl::Status&)> on_notice = {};
-  // With many shards. `max_waiting` then holds for each shard, and the shards of a process share
-  // the limits in bytes.
+  // `max_waiting` holds for each shard, and the shards of a process share the limits in bytes.
   PlacementOptions placement = {};
   // The answers of WriteOnce() are remembered for so long, and in about so much memory. A
   // write takes some 250 bytes and its answer, until its client's next write to that slot.
@@ -143,14 +140,13 @@ struct ServiceOptions {
   size_t max_remembered_bytes = size_t{64} << 20;
   // The shards of a new cluster load this data before they serve. A cluster that was bootstrapped
   // without the data never loads it. All nodes of the bootstrap need the same data until all shards
-  // have loaded it, and each shard needs 16 slots or more. Needs Options::allow_record.
+  // have loaded it, and each shard needs 16 slots or more.
   InitialData initial_data = {};
-  // Nodes may differ in this. A cluster without a record always reads by lease.
+  // Nodes may differ in this.
   ReadMode reads = ReadMode::kAuto;
   // Tell of the slots whose shards this node leads. A handover or a move of slots waits for the
-  // release, and the slots take requests meanwhile; with one shard in each process a handover waits
-  // for half of Options::manual_failover_timeout at most. A leader that regains slots which nobody
-  // else has had may get its former token. All nodes must be of release 0.3 or later.
+  // release, and the slots take requests meanwhile. A leader that regains slots which nobody
+  // else has had may get its former token.
   GrantHandlers grants = {};
   // Hears, in order and under the rules of GrantHandlers, of each write that this node has executed
   // as the leader, once it is committed. A write that commits as its leader fails may be told
@@ -168,15 +164,6 @@ class Service : public Observer {
   // In the metadata of a node: the port at which other copies reach it, or 0 while it has none.
   // Without it they use the client endpoint.
   static constexpr char kCopiesPort[] = "copies-port";
-  // In the metadata of a guest (docs/internals/older_modes.md): the id of the node whose process
-  // runs the guest.
-  static constexpr char kGuestOf[] = "guest-of";
-  // In the metadata of a founder: its place in the list that Join() was given, as "index/count".
-  static constexpr char kFounder[] = "founder";
-  // In the metadata of a node with seeds, until it has its place: what it tells other such nodes.
-  static constexpr char kSeeking[] = "seeking";
-  // In the metadata of a node with ServiceOptions::initial_data: its id.
-  static constexpr char kInitialData[] = "initial-data";
 
   // Hears of each call to a state machine that executes a request, on the thread of that call.
   class CallWatch {
@@ -207,8 +194,6 @@ class Service : public Observer {
         run_aside = {};
     // For StateMachine::Change::time. It may jump. Null: the time of records stands still.
     std::function<absl::Time()> wall_clock = {};
-    // A Server sets this, so that its process can run a guest. Other hosts leave it null.
-    GuestPorts* guest = nullptr;
     // For StateMachines::ApplyThreads. Calls `job` once with each number below `count`, on any
     // threads, and returns when all calls have ended. The jobs call `now` and `wall_clock`. Null:
     // this thread runs them in turn, with the same results, as the simulator does.
@@ -231,8 +216,7 @@ class Service : public Observer {
     // number of distinct seeds, and at least three if a seed is a DNS name.
     int expect = 0;
     // The number of copies of each shard, counting the primary. 1 or more, and the same at all
-    // nodes. PlacementOptions::shards sets the number of shards. Only with one shard in each node,
-    // a bootstrap of N nodes makes max(1, N / copies) shards.
+    // nodes. PlacementOptions::shards sets the number of shards.
     int copies = 3;
     // Finds the buses that a seed stands for now, and spells this node's own as Options::bus does.
     // It is called on the loop's thread, once a second at most for each seed, and must not block.
@@ -245,15 +229,10 @@ class Service : public Observer {
     std::optional<BootstrapMode> bootstrap = std::nullopt;
   };
 
-  // A service with one shard in each node, which is an older mode (docs/internals/older_modes.md).
-  // New programs use the next constructor. `machine` must outlive this object.
-  Service(const ServiceOptions& options, StateMachine* machine, Ports ports);
-  // A service with many shards: this process leads some, and follows others. The cluster places,
-  // moves and replaces their copies by itself. Call Join() with seeds; in a cluster that has one
-  // shard in each process, this node takes one, too. `machines` outlives this, and the work that
-  // Ports::run_aside has begun.
+  // This process leads some shards, and follows others. The cluster places, moves and replaces
+  // their copies by itself. `machines` outlives this, and the work that Ports::run_aside has begun.
   //
-  // The node's view then shows the members and no slots: see shards(). Node::Stop hands over all
+  // The node's view shows the members and no slots: see shards(). Node::Stop hands over all
   // primaries, Node::Leave waits until all copies have moved, and Node::Recover covers all shards.
   // Start() switches Options::require_full_coverage off.
   Service(const ServiceOptions& options, StateMachines& machines, Ports ports);
@@ -263,24 +242,11 @@ class Service : public Observer {
   // Once `node` runs, with Options::safe_writes. The node outlives this, and its events come to
   // OnEvent(), also those from before this call. `listen`: where other copies reach this node. The
   // error of Transport::Listen; InvalidArgument without safe_writes, `node`, or Ports::transport,
-  // now or post; FailedPrecondition if the state machine has data on disk, and the node's state was
-  // lost or a later release wrote the data.
+  // now or post; FailedPrecondition if the data or the node's state is of a cluster with one
+  // shard in each process (docs/versioning.md).
   absl::Status Start(Node* node, const Endpoint& listen);
-  // An older mode, for one shard in each node only: see docs/internals/older_modes.md. New programs
-  // call Join(Seeds).
-  //
-  // Has this node find its place in a cluster, without commands of an operator. `founders`: the
-  // buses of the first nodes of the cluster; a founder lists itself as Options::bus spells it. When
-  // all of them are there, the first of each `copies` take a share of the slots, and the others
-  // replicate. If the founders were given different orders, their addresses decide. A node that
-  // comes later replicates where there are the fewest copies. A node that has its place from before
-  // a restart keeps it, and meets the founders again while it reaches no majority of the voters, so
-  // that all nodes may return at new addresses. After Start().
-  void Join(std::vector<Endpoint> founders, int copies);
   // Makes this node join the cluster that a seed belongs to. The cluster then moves copies of
-  // shards to the node (docs/placement.md). With one shard in each node, the node instead
-  // replicates the shard with the fewest living copies, or else one that lacks its zone
-  // (NodeDetails::kZone).
+  // shards to the node (docs/placement.md).
   //
   // A new cluster begins by Node::Bootstrap, or as Seeds::bootstrap says, and only after no cluster
   // has answered or dialled its nodes for Options::HandshakeTimeout(). ServiceOptions::on_notice
@@ -291,9 +257,8 @@ class Service : public Observer {
   // Node::Reconfigure on Node::options(). The node's Dialect and StateStore must carry a record
   // (the cluster metadata), or the bootstrap never ends.
   //
-  // An error changes nothing. InvalidArgument: `seeds` is out of range, or the node's metadata has
-  // no room for kSeeking. FailedPrecondition: before Start(), after another Join(), without
-  // Options::allow_record, or with Voting::kWithSlots.
+  // An error changes nothing. InvalidArgument: `seeds` is out of range. FailedPrecondition:
+  // before Start(), after another Join(), or with Voting::kWithSlots.
   absl::Status Join(Seeds seeds);
   void Tick();
   void OnEvent(const Event& event, Instant now) override;
@@ -306,8 +271,8 @@ class Service : public Observer {
   // ReadMode::kConfirmed has an exception for fast reads.
   void Read(SlotId slot, std::string query, Safety safety, Done done);
   // As Write(), but a repeat with the same `id` is not executed, and gets the first answer: also at
-  // another node after a failover, a restart, a move of the slot or a restore. Refused in a cluster
-  // without a record, and for an `id` that breaks its rules.
+  // another node after a failover, a restart, a move of the slot or a restore. Refused for an `id`
+  // that breaks its rules.
   void WriteOnce(SlotId slot, std::string record, Safety safety, const RequestId& id,
                  absl::AnyInvocable<void(Receipt)> done);
   // The token of a slot that this node leads at this moment: see grant.h. Any thread may call this,
@@ -323,39 +288,6 @@ class Service : public Observer {
   // Aborted when the copy has left this node, and OutOfRange for a piece of more than 8 MiB.
   void Snapshot(SlotId slot, absl::AnyInvocable<void(Outcome, StateMachine::Pieces pieces)> done);
 
-  // MoveSlots, CancelMove and TakeBackSlots belong to the older mode with one shard in each node.
-  //
-  // Moves slots with their data to another shard, whose primary is `to`. Clients notice nothing but
-  // a short wait: at any moment one of the two shards serves a slot, and the data goes ahead. The
-  // move goes on when either end is replaced, or restarts. Use this instead of Node::MoveSlots.
-  //
-  // A slot stays if StateMachine::Copy() gives a piece of it that has more than 8 MiB. If the
-  // target has no slots yet, one of those that move must be empty. The last slot of a shard stays
-  // while others are on their way to that shard.
-  //
-  // FailedPrecondition: this node does not lead, a slot is not here, or the target has fewer copies
-  // than Options::min_copies. NotFound: unknown node. InvalidArgument: `to` is no primary, or of
-  // this shard.
-  absl::Status MoveSlots(const SlotSet& slots, const NodeId& to);
-  // Slots that have not left stay. FailedPrecondition: this node does not lead.
-  absl::Status CancelMove();
-  // For an operator, if a shard is lost for good while slots are on their way to it: the shard of
-  // this node, which still has their data from before the move, serves them again. Returns the
-  // slots that this is about. All other shards are asked first, as the lost one may have passed a
-  // slot on: such a slot stays where it is. Status::slots_to_move falls when that is done; repeat
-  // the call if another node leads meanwhile.
-  //
-  // With a record, a slot that the lost shard had not taken yet comes back without this call.
-  //
-  // What clients have written at the lost shard since is lost. None of its nodes may come back with
-  // its data, or two shards own the slots: delete the data first, and Forget() the nodes.
-  //
-  // FailedPrecondition: this node does not lead, or is cut off; or no slot waits for a shard whose
-  // nodes have all failed or were forgotten.
-  absl::StatusOr<SlotSet> TakeBackSlots();
-
-  // With many shards the three functions above return FailedPrecondition, and these apply.
-  //
   // While any node that is online has paused it, the cluster begins no move and no repair.
   // Failovers go on. The pause ends with this process.
   void PausePlacement(bool paused);
@@ -367,18 +299,17 @@ class Service : public Observer {
   // other node can. The setting ends with this process.
   void YieldPrimaries(bool yields);
   // Where the shards are, ascending by id. Shard::bytes is known for the shards with a copy here.
-  // Empty until the cluster has bootstrapped, and in a service with one shard.
+  // Empty until the cluster has bootstrapped.
   std::vector<placement::Shard> shards() const;
   // The same in one line for an operator. Shards are parted by "; ". Each has the first digits of
   // its id, its slots, and the client address of each copy with its role: primary, in-sync, behind
   // or filling, and then ",away" if that node is not online.
   std::string DescribeShards() const;
 
-  // With many shards `health`, `agreement`, `ready`, `leads` and `waiting` speak of all copies
-  // here, and the other fields are empty.
+  // Of all copies at this node.
   struct Status {
     // Not OK: the state machine has failed, and this node has given up its part in the cluster. Or
-    // the node has seeds, and was removed while it was away.
+    // the node was removed while it was away, or its cluster has one shard in each process.
     absl::Status health;
     // DataLoss: since the process began, this copy was once found to have other data than its
     // leader after the same records. The message says where, and what to do. Copies are compared
@@ -386,23 +317,10 @@ class Service : public Observer {
     // its leader lacks.
     absl::Status agreement;
     // For a readiness probe: the cluster serves all slots, and this node is a healthy member that
-    // has the data of its shard, if that shard has any.
+    // has the data of its shards.
     bool ready = false;
-    bool leads = false;  // It takes writes for its slots.
-    // Of the copy here, in records since the shard began.
-    Progress progress;
-    uint64_t safe = 0;      // So many of these no failover takes back, as far as this node knows.
-    int slots_to_move = 0;  // To other shards, by MoveSlots().
-    // Of those that are copied now, so much has been sent.
-    uint64_t bytes_copied = 0;
+    bool leads = false;  // It takes writes for some slots.
     size_t waiting = 0;  // Requests.
-    struct Replica {
-      NodeId node;
-      uint64_t records = 0;  // Zero until it has all slots.
-      int slots_copied = kSlotCount;
-    };
-    std::vector<Replica> replicas;  // That copy from this node.
-    bool restoring = false;         // The shard does not have all of its InitialData yet.
   };
   Status status() const;
   // All shards and the requests so far, for an operator. Its cost grows with the shards.

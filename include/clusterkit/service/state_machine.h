@@ -57,7 +57,7 @@ class StateMachine {
     std::string_view bookmark;
     // Of a record: the wall clock of the leader that wrote it, in whole microseconds. It is the
     // same at each copy, and never goes back from one record of a slot to the next. The Unix epoch
-    // in a cluster without a record (Options::allow_record), and for pieces.
+    // for pieces.
     absl::Time time = absl::UnixEpoch();
   };
 
@@ -99,8 +99,7 @@ class StateMachine {
   // Does what is due at `record.time`, which is NextWake() or later, or some milliseconds' worth of
   // that: the slot is woken until NextWake() is later, and requests for the slot wait so long. This
   // is a record without data, so each copy gets it, in order, and the rules of Apply() hold. It
-  // comes before any later request for the slot, and otherwise within about Service::kTick. Only a
-  // cluster with a record wakes slots.
+  // comes before any later request for the slot, and otherwise within about Service::kTick.
   virtual absl::Status Wake(const Change& /*record*/) { return absl::OkStatus(); }
 
   // --- For data on disk ------------------------------------------------------------------------
@@ -138,10 +137,8 @@ class StateMachine {
   // A second LogStore, for the answers that Service::WriteOnce remembers. Without it a copy that
   // has restarted cannot tell whether it has executed a write from before, and refuses its repeats.
   virtual LogStore* request_store() { return nullptr; }
-  // As StateMachines::DamagedFolders, in a process with one shard.
-  virtual std::vector<std::string> DamagedFolders() const { return {}; }
 
-  // --- For a process with many shards ----------------------------------------------------------
+  // --- For placement ---------------------------------------------------------------------------
   // Roughly how much data there is, so that shards are spread by their size. Called once a second.
   // Shards that say less than 16 MiB are spread by their number.
   virtual uint64_t Bytes() { return 0; }
@@ -150,7 +147,7 @@ class StateMachine {
   virtual bool Frees(const Change& /*record*/) { return false; }
 };
 
-// The state machines of a process with many shards: one for each shard that has a copy there.
+// The state machines of a process: one for each shard that has a copy there.
 //
 // Calls come one at a time. Open() and Erase() may take long, and come on another thread if the
 // service has one (Service::Ports::run_aside, as in a Server). A state machine is used on the
@@ -160,8 +157,8 @@ class StateMachines {
   virtual ~StateMachines() = default;
 
   // The state machine with what is stored of this shard, or an empty one. After an error the node
-  // gives up its part in the cluster. A Server without seeds has one shard, and asks for a zero id.
-  // While it also holds a copy of another shard, as a guest, it asks for an id with all bits set.
+  // gives up its part in the cluster. Only ServerOptions::export_to asks for the ids that had
+  // the data of a process with one shard: zero, and all bits set for its copy of a second shard.
   virtual absl::StatusOr<std::unique_ptr<StateMachine>> Open(const ShardId& shard) = 0;
   // The shards of which earlier processes have left data. An error keeps the service from starting.
   virtual absl::StatusOr<std::vector<ShardId>> Stored() { return std::vector<ShardId>(); }

@@ -19,7 +19,7 @@
 
 #include "absl/time/time.h"
 #include "clusterkit/options.h"
-#include "clusterkit/sim/checkers.h"
+#include "clusterkit/sim/checker.h"
 #include "clusterkit/sim/coverage.h"
 #include "clusterkit/sim/fault_script.h"
 #include "clusterkit/sim/workload.h"

@@ -39,8 +39,6 @@ class Checker {
   using NameOf = std::function<std::string(const NodeId&)>;
   using TimeNow = std::function<std::string()>;
   void SetNames(NameOf name_of, TimeNow time_now);
-  // What follows was brought about by somebody who may: violations count no more from now on.
-  void Excuse() { excused_ = true; }
 
  protected:
   void Saw() { ++seen_; }
@@ -53,7 +51,6 @@ class Checker {
   const std::string rule_;
   NameOf name_of_;
   TimeNow time_now_;
-  bool excused_ = false;
   uint64_t seen_ = 0;
   Violations violations_;
   Excuses excuses_;

@@ -139,12 +139,12 @@ class Cluster {
   absl::Status Restart(const Name& name);  // With what its disk holds.
   // Replaces what the disk holds: nothing, or an old state. REQUIRES: not running.
   void SetDisk(const Name& name, std::optional<PersistentState> content);
+  // The options with which the node starts from now on.
+  Options& OptionsOf(const Name& name);
   // The file cannot be read: restarts fail with DataLoss until SetDisk. REQUIRES: not running.
   void DamageDisk(const Name& name);
   // Gives the machine another address, one that nobody had. REQUIRES: not running.
   void Readdress(const Name& name);
-  // The later processes of the node have Options::allow_record.
-  void AllowRecord(const Name& name);
   // Gives each the address of the next, and the last that of the first. REQUIRES: none runs, none
   // is named twice.
   void RotateAddresses(const std::vector<Name>& names);

@@ -33,6 +33,8 @@ struct FaultScript {
   };
   std::string cluster;
   std::vector<Step> steps;  // Ascending by time.
+  // What ParseScript has changed, because the script is of a mode that no longer exists.
+  std::vector<std::string> notices = {};
 };
 
 std::string FormatScript(const FaultScript& script);
@@ -57,12 +59,8 @@ struct DrawOptions {
   absl::Duration length = absl::Seconds(12);  // From the first fault to the last.
   // Empty: drawn too, sometimes all of them, sometimes a few, often a single one.
   std::vector<std::string> kinds = {};
-  // Every cluster has safe writes, and a replica at least. Otherwise four in ten have safe writes,
-  // and half of these keep the rules of release 0.1.
+  // Every cluster has safe writes, and a replica at least. Otherwise four in ten have safe writes.
   bool safe_writes = false;
-  // As above, but by the rules of release 0.1 at first. The nodes restart one by one amid the
-  // faults, and then allow a record.
-  bool upgrade = false;
   // A cluster with a record is sparse however small it is (see Options::max_mesh_nodes), and two in
   // three have only three voters.
   bool sparse = false;

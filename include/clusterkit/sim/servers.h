@@ -14,13 +14,24 @@
 #include <cstdint>
 #include <functional>
 #include <memory>
+#include <string>
 #include <vector>
 
+#include "clusterkit/random.h"
 #include "clusterkit/service/service.h"
 #include "clusterkit/sim/campaign.h"
-#include "clusterkit/sim/service_workload.h"
+#include "clusterkit/sim/fault_script.h"
+#include "clusterkit/slot.h"
 
 namespace clusterkit::sim {
+
+struct ServiceUnderTest {
+  struct Request {
+    SlotId slot;
+    bool write = true;
+    std::string data;  // A record or a query.
+  };
+};
 
 struct SimulatedService {
   // Returns state machines that have stored nothing. It is called for each copy of a shard, and

@@ -16,7 +16,7 @@
 
 #include "absl/status/status.h"
 #include "absl/time/time.h"
-#include "clusterkit/sim/checkers.h"
+#include "clusterkit/sim/checker.h"
 #include "clusterkit/sim/cluster.h"
 #include "clusterkit/sim/command.h"
 #include "clusterkit/types.h"
@@ -39,10 +39,6 @@ class Workload {
   virtual void TakeSnapshot(const Name& name);
   virtual bool RollBack(const Name& name);
 
-  // Carries out a script line `service ...`; the errors are those of Actions::Run.
-  virtual absl::Status RunServiceLine(const Command& command);
-  // Ends the faults that such lines have begun.
-  virtual void EndServiceFaults() {}
   // True: the cluster has to heal by itself, and the campaign plays no operator that repairs it.
   virtual bool Unattended() const { return false; }
 

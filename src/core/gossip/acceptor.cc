@@ -48,11 +48,7 @@ void Acceptor::OnVoteRequest(Link& link, const Header& header, const FailoverAut
     }
     grants_.Support(header.sender);
     epoch_.Adopt(request.epoch);
-    FailoverAuthAck ack{header.shard, request.epoch};
-    ack.copies = voters_.coordinator().CopiesToTell(header.shard);
-    // The first release compares only the number of voters, not the sets.
-    if (header.voters_digest == 0) ack.voters = static_cast<uint32_t>(View().voters().size());
-    outbox_.Send(link, std::move(ack));
+    outbox_.Send(link, FailoverAuthAck{header.shard, request.epoch});
     return;
   }
   if (decision.newer_owner) claims_.SendUpdate(header.sender, *decision.newer_owner);
@@ -65,23 +61,6 @@ void Acceptor::OnWithdraw(const Header& header, const FailoverAuthWithdraw& with
   const bool last =
       withdraw.shard == self().shard && withdraw.epoch >= voters_.ledger().LastEpoch(self().shard);
   if (last) voters_.quorum().OnSuccessorSpoke(header, Instant::InfiniteFuture());
-}
-
-void Acceptor::OnProposal(Link& link, const Header& header, const CopiesProposal& proposal) {
-  const CopySet& set = proposal.set;
-  const VoteLedger::Acceptance acceptance =
-      voters_.coordinator().ConsiderCopies(View(), header.shard, header.sender, set);
-  outbox_.Send(link, CopiesAnswer{header.shard, set.term, set.version, acceptance.refusal});
-}
-
-// A cluster's only voter may have elected its successor before a restart. Only the vote ledger
-// records that vote.
-void Acceptor::RecallSuccessor() {
-  const ShardId& shard = self().shard;
-  const std::optional<NodeId> voted = voters_.ledger().VotedFor(shard);
-  if (!IsPrimary() || !voted || *voted == table_.self_id() || View().voters().size() > 1) return;
-  if (voters_.ledger().Undecided(shard) <= self().term || self().term.value == 0) return;
-  voters_.quorum().OnVotedForSuccessor(*voted, now_ + SurelyOver(kLongestRound));
 }
 
 void Acceptor::TraceVote(const NodeId& candidate, const ShardId& shard, const Progress& progress,

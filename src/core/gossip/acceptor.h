@@ -1,4 +1,4 @@
-// Acceptor gives this node's answers as a voter: to vote requests and to proposed in-sync sets.
+// Acceptor gives this node's answers to vote requests.
 
 #ifndef CLUSTERKIT_CORE_GOSSIP_ACCEPTOR_H_
 #define CLUSTERKIT_CORE_GOSSIP_ACCEPTOR_H_
@@ -19,8 +19,6 @@ class Acceptor : private Part {
 
   void OnVoteRequest(Link& link, const Header& header, const FailoverAuthRequest& request);
   void OnWithdraw(const Header& header, const FailoverAuthWithdraw& withdraw);
-  void OnProposal(Link& link, const Header& header, const CopiesProposal& proposal);
-  void RecallSuccessor();
 
  private:
   void TraceVote(const NodeId& candidate, const ShardId& shard, const Progress& progress,

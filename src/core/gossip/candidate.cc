@@ -20,7 +20,6 @@ struct NameOfStep {
   const char* operator()(const StartElection&) const { return "stand"; }
   const char* operator()(const WithdrawElection&) const { return "withdraw"; }
   const char* operator()(const Promote&) const { return "promote"; }
-  const char* operator()(const KeepPlace&) const { return "keep place"; }
   const char* operator()(const ReportIneligible&) const { return "not eligible"; }
 };
 
@@ -41,8 +40,6 @@ Candidate::Candidate(const Platform& platform, Voters& voters, LeaseGrants& gran
 void Candidate::Advance() {
   // Votes that were given in one shard elect nobody in another.
   if (self().shard != round_shard_ && voters_.coordinator().RoundStartedAt()) Resign();
-  const bool leads = IsPrimary() && table_.OwnsSlots() && !shard_.data_guard.active();
-  if (std::exchange(doubted_, false) && leads) StandForOwnPlace();
   if (process_.gone || HostIsStalled()) return;  // This node could not serve after a win.
   // The steps may rebuild View(), so this function holds on to the coordinator's view.
   std::shared_ptr<const ClusterView> view = SharedView();
@@ -54,19 +51,6 @@ void Candidate::Advance() {
   const std::vector<ElectionStep> steps =
       voters_.coordinator().Advance(*view, epoch_.value(), now_, process_.rng, served);
   if (journal_.tracing()) TraceElection(*view, steps);
-  Carry(steps);
-}
-
-// Seeks re-election of this primary, under an epoch above any in which its voters have voted.
-void Candidate::StandForOwnPlace() {
-  if (process_.gone || shard_.handover.GivesWay() || HostIsStalled()) return;
-  if (claims_.replaced() || voters_.quorum().MadeAnotherSuccessor(View(), table_.self_id())) return;
-  const std::shared_ptr<const ClusterView> view = SharedView();
-  const std::vector<ElectionStep> steps = voters_.coordinator().StandForOwnPlace(
-      *view, shard_.data_guard.overruled(), epoch_.value(),
-      grants_.ShardMayBeServedFor(self().shard, table_.self_id(),
-                                  [this] { return table_.OwnSlots(); }),
-      now_);
   Carry(steps);
 }
 
@@ -100,9 +84,8 @@ absl::Status Candidate::Failover(FailoverMode mode, const NodeId& primary) {
   if (mode == FailoverMode::kTakeover) {
     Apply(Promote{{topology_.GreatestEpoch().value + 1}, primary, 0, 0});
   } else {
-    const bool anyway = mode == FailoverMode::kElectAnyway;
     OnHandover(
-        shard_.handover.Begin(primary, anyway || mode == FailoverMode::kForce, anyway, now_));
+        shard_.handover.Begin(primary, mode != FailoverMode::kCatchUp, /*anyway=*/false, now_));
   }
   return absl::OkStatus();
 }
@@ -111,8 +94,7 @@ void Candidate::OnHandover(Handover::Next next) {
   effects_.Carry(std::move(next.effects));
   if (next.gave_up) voters_.coordinator().ForgetCommand();
   if (next.stand) {
-    voters_.coordinator().OnCommand(next.stand->primary, next.stand->agreed, next.stand->anyway,
-                                    next.stand->until);
+    voters_.coordinator().OnCommand(next.stand->primary, next.stand->agreed, next.stand->until);
   }
 }
 
@@ -152,24 +134,18 @@ void Candidate::Apply(const WithdrawElection& step) {
     outbox_.SendTo(voter, FailoverAuthWithdraw{round_shard_, step.epoch});
   }
   Emit(ElectionEnded{step.how, step.epoch, step.votes, step.needed});
-  // If the in-sync set excludes this primary, the primary's earlier election is void.
-  const CopyId own{table_.self_id(), shard_.copy.status().copy};
-  if (IsPrimary() && !voters_.ledger().CopiesOf(self().shard).Admits(own))
-    shard_.copy_sets.OnNewRole();
 }
 
 void Candidate::Apply(const Promote& step) {
-  Emit(ElectionEnded{ElectionEnded::How::kWon, step.epoch, step.votes, step.needed,
-                     step.before.in_sync, step.before.unclean});
+  Emit(ElectionEnded{ElectionEnded::How::kWon, step.epoch, step.votes, step.needed});
   const Epoch from = self().config_epoch;
   const PeerFacts& said = table_.facts(step.primary);
   const bool was_admitted = said.heard && said.claims_slots && !said.abstaining;
   const SlotSet moved = table_.Heritage(step.primary);
   table_.EditSlots(moved, table_.self_id()).Bind(moved, table_.self_id());
-  // Once a shard has had a term, each of its leaders needs a later one.
-  const bool has_terms = options_.safe_writes || self().term.value != 0;
+  // A shard that has had safe writes has a term, and each of its leaders needs a later one.
+  const bool has_terms = self().term.value != 0;
   role_.BecomePrimary(step.epoch, has_terms ? step.epoch : Epoch{});
-  if (step.asked) shard_.copy_sets.OnElected(step.epoch, step.before);
   effects_.Carry(shard_.slot_marks.Adopt(table_.facts(step.primary).open_slots, table_.self_id()));
   if (moved.Empty() && !View().slot_owners().empty()) {
     // The shard has no slots left, which this node may have forgotten in a restart.
@@ -186,18 +162,6 @@ void Candidate::Apply(const Promote& step) {
   Emit(RoleChanged{RoleChanged::Cause::kElected, table_.self_id(), Role::kPrimary, std::nullopt,
                    false, step.epoch});
   Emit(std::move(rebound));
-}
-
-void Candidate::Apply(const KeepPlace& step) {
-  Emit(ElectionEnded{ElectionEnded::How::kWon, step.epoch, step.votes, step.needed,
-                     step.before.in_sync, step.before.unclean});
-  role_.SetTerm(options_.safe_writes || self().term.value != 0 ? step.epoch : Epoch{});
-  heartbeats_.Announce();  // Replicas confirm their offsets under the new term.
-  // The config epoch may have been raised meanwhile.
-  if (step.epoch > self().config_epoch) {
-    role_.SetConfigEpoch(step.epoch, ConfigEpochChanged::Cause::kElection, std::nullopt);
-  }
-  shard_.copy_sets.OnElected(step.epoch, step.before);
 }
 
 void Candidate::TraceElection(const ClusterView& view, const std::vector<ElectionStep>& steps) {

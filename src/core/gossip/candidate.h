@@ -9,8 +9,8 @@
 #include "absl/container/btree_set.h"
 #include "absl/status/status.h"
 #include "clusterkit/failover_coordinator.h"
-#include "clusterkit/node_core.h"
 #include "core/gossip/voters.h"
+#include "core/node_core.h"
 #include "core/part.h"
 #include "engine/shard/handover.h"
 
@@ -25,9 +25,6 @@ class Candidate : private Part {
   Candidate(const Platform& platform, Voters& voters, LeaseGrants& grants, Claims& claims);
 
   void Advance();
-  void StandForOwnPlace();
-  // Notes that a voter does not count this primary. Advance() then seeks re-election.
-  void OnDoubted() { doubted_ = true; }
   uint64_t rounds() const { return rounds_; }  // Each round uses up an epoch.
   void AskLateVoter(const NodeId& voter);
   void OnVote(const Header& header, const FailoverAuthAck& ack);
@@ -44,7 +41,6 @@ class Candidate : private Part {
   void Apply(const StartElection& step);
   void Apply(const WithdrawElection& step);
   void Apply(const Promote& step);
-  void Apply(const KeepPlace& step);
   void TraceElection(const ClusterView& view, const std::vector<ElectionStep>& steps);
 
   Process& process_;
@@ -56,7 +52,6 @@ class Candidate : private Part {
   Voters& voters_;
   LeaseGrants& grants_;
   Claims& claims_;
-  bool doubted_ = false;
   uint64_t rounds_ = 0;
   ShardId round_shard_;  // The shard of the last round, which this node may have left since.
   // These voters had no link to this node when the last election began.

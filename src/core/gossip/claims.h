@@ -30,8 +30,6 @@ class Claims : private Part {
   bool MayChangeShard() const;
   void LeaveEmptyShard();
   void LeaveLostShard();
-  // This node knows of a later leader of its shard, and may still have slots of its own.
-  bool replaced() const { return replaced_at_.has_value(); }
 
  private:
   // Slots have moved to the peer. Its claim is echoed once that change is durable, which is soon.

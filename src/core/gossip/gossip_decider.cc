@@ -37,7 +37,7 @@ GossipDecider::GossipDecider(const Platform& platform, std::optional<VoteLedgerS
       roles_(platform, voters_, claims_),
       acceptor_(platform, voters_, grants_, claims_),
       candidate_(platform, voters_, grants_, claims_),
-      sets_(platform, voters_, candidate_),
+      data_(platform, voters_),
       slots_(platform, voters_, claims_),
       forgetting_(platform) {}
 
@@ -46,7 +46,7 @@ void GossipDecider::Decide() {
   roles_.PassOnFromDead();  // First, or this node would stand against a primary that is replaced.
   voters_.Follow();
   candidate_.OnHandover(shard_.handover.AdvanceReplica(role_.HandoverSituation()));
-  candidate_.Advance();
+  if (!Frozen()) candidate_.Advance();
   forgetting_.ForgetLeaving();
   role_.AdvanceDeparture();
   slots_.TakeDue();
@@ -56,13 +56,13 @@ void GossipDecider::Decide() {
   voters_.Follow();  // A promotion makes this node a voter now, and not at the next input.
   claims_.LeaveLostShard();
   claims_.LeaveEmptyShard();
-  sets_.Guard();
-  sets_.Advance();
+  data_.Advance(AcceptedSet());
 }
 
 std::optional<ServeLease::Ends> GossipDecider::LeaseEnd() {
   // The vote of this node for a successor may still count.
-  if (voters_.ledger().BlockedFor(self().shard, table_.self_id(), now_)) return std::nullopt;
+  if (Frozen() || voters_.ledger().BlockedFor(self().shard, table_.self_id(), now_))
+    return std::nullopt;
   const std::optional<Instant> end = voters_.quorum().LeaseEnd(View(), now_);
   return end ? std::optional(ServeLease::Ends{*end}) : std::nullopt;
 }
@@ -86,12 +86,9 @@ void GossipDecider::OnPong(const Header& header, const Heartbeat& pong, Instant 
   voters_.quorum().OnSuccessorSpoke(header, sent);
   if (!pong.voters.empty()) voters_.sets().Learn(pong.voters);
   coordinator.OnCounts(header.sender, header.voters_digest);
-  if (voters_.sets().Doubts(header.voters_digest, table_.self_id())) candidate_.OnDoubted();
   if (!pong.withholds_lease)
     voters_.quorum().OnVoterAnswered(header.sender, header.voters_digest, sent);
   if (coordinator.OnVoterAnswered(View(), header, pong, sent, epoch_.value())) voters_.OnAdmitted();
-  // The voter has more in-sync sets to send.
-  if (coordinator.HeardUpTo(header.sender)) heartbeats_.Ping(header.sender);
 }
 
 void GossipDecider::OnBody(Link& link, const Message& message) {
@@ -103,7 +100,7 @@ void GossipDecider::OnBody(Link& link, const Message& message) {
                                          body.final ? std::optional(body.primary) : std::nullopt);
       },
       [&](const FailoverAuthRequest& body) {
-        if (!IsAhead(link, body.epoch)) acceptor_.OnVoteRequest(link, header, body);
+        if (!Frozen() && !IsAhead(link, body.epoch)) acceptor_.OnVoteRequest(link, header, body);
       },
       [&](const FailoverAuthAck& body) { candidate_.OnVote(header, body); },
       [&](const FailoverAuthRefusal& body) { candidate_.OnRefusal(header, body); },
@@ -127,10 +124,6 @@ void GossipDecider::OnBody(Link& link, const Message& message) {
       },
       [&](const SlotMoveStep& body) { slots_.OnMoveStep(link, header, body); },
       [&](const SlotMoveAnswer& body) { moves_.OnAnswer(header, body); },
-      [&](const CopiesProposal& body) {
-        if (!IsAhead(link, body.set.term)) acceptor_.OnProposal(link, header, body);
-      },
-      [&](const CopiesAnswer& body) { sets_.OnAnswer(header, body); },
       [](const SuspicionReport&) {},
       [](const FailNotice&) {}};
   std::visit(dispatch, message.body);
@@ -164,7 +157,7 @@ absl::Status GossipDecider::Execute(const Command& command) {
           return absl::AlreadyExistsError("no epoch is as great");
         return set_epoch({topology_.GreatestEpoch().value + 1});
       },
-      [&](const command::OverruleDataGuard&) { return Overrule(); },
+      [&](const command::OverruleDataGuard&) { return shard_.data_guard.Overrule(); },
       [&](const command::FinishImport& import) { return slots_.FinishImport(import.slots); },
       [&](const command::Recover&) { return PlanRecovery().status(); }};
   return std::visit(execute, command);
@@ -179,12 +172,6 @@ absl::Status GossipDecider::Reset(ResetMode mode) {
   peers_.RemoveAll();
   role_.Reset(mode, [&] { voters_.Reset(mode); });
   return absl::OkStatus();
-}
-
-absl::Status GossipDecider::Overrule() {
-  const bool voter = voters_.coordinator().GiveUpLearning();
-  if (voter) outbox_.SaveFirst();
-  return shard_.data_guard.active() || !voter ? shard_.data_guard.Overrule() : absl::OkStatus();
 }
 
 // An operator has told this node to follow another primary.
@@ -216,7 +203,6 @@ void GossipDecider::OnNewRole() {
 
 void GossipDecider::OnReplicationReported() {
   voters_.coordinator().OnOwnProgress(shard_.copy.progress(), shard_.copy.current_at());
-  voters_.coordinator().OnOwnCopy(shard_.copy.status().copy);
 }
 
 bool GossipDecider::OnSaved() {
@@ -230,7 +216,8 @@ void GossipDecider::OnCron() {
   outbox_.SetSavePause(large ? SavePause(table_.size(), options_) : absl::ZeroDuration(),
                        /*soon_too=*/false);
   const std::optional<NodeId> orphan = shard_.migration.Evaluate(View(), now_);
-  if (orphan && role_.MayDropCopy()) role_.BecomeReplica(*orphan, RoleChanged::Cause::kOrphan);
+  if (orphan && !Frozen() && role_.MayDropCopy())
+    role_.BecomeReplica(*orphan, RoleChanged::Cause::kOrphan);
   FollowNextPrimary();
   if (!IsPrimary()) return;
   for (auto& [owner, slots] : shard_.slot_marks.ForgottenByOwners(table_)) {
@@ -243,8 +230,6 @@ void GossipDecider::OnCron() {
 void GossipDecider::Describe(Header& header) {
   voters_.Count();
   header.abstaining = voters_.coordinator().Abstaining();
-  header.inherits_vote = voters_.coordinator().InheritsVote();
-  header.lost_voters = voters_.coordinator().HasLostVoters();
   header.voters_digest = voters_.sets().own();
 }
 
@@ -256,7 +241,7 @@ uint64_t GossipDecider::Promises() const {
 
 bool GossipDecider::HasOpenVote() const { return !voters_.ledger().OpenRounds(now_).empty(); }
 
-void GossipDecider::Complete(Heartbeat& heartbeat, const NodeId& peer, const Heartbeat* asked,
+void GossipDecider::Complete(Heartbeat& heartbeat, const NodeId& peer, const Heartbeat* /*asked*/,
                              bool durable) {
   const FailoverCoordinator& coordinator = voters_.coordinator();
   const Heartbeat::Kind kind = heartbeat.kind;
@@ -266,24 +251,18 @@ void GossipDecider::Complete(Heartbeat& heartbeat, const NodeId& peer, const Hea
     const bool awaited = durable && outbox_.saves().IsAwaited(facts.claim_saved_by);
     heartbeat.known_claim_digest = awaited ? facts.claim_digest : claims_.DurableClaimOf(peer);
     heartbeat.withholds_lease =
-        kind == Heartbeat::Kind::kPong && grants_.Withholds(*node, coordinator);
+        kind == Heartbeat::Kind::kPong && (Frozen() || grants_.Withholds(*node, coordinator));
     if (kind == Heartbeat::Kind::kPong && !heartbeat.withholds_lease) grants_.Support(peer);
     heartbeat.asks_voters =
         kind == Heartbeat::Kind::kPing && !voters_.sets().Knows(facts.voters_digest);
-    heartbeat.asks_copies = kind != Heartbeat::Kind::kPong && coordinator.MustHearVoters();
-    if (heartbeat.asks_copies) heartbeat.copies_after = coordinator.HeardUpTo(peer);
   } else {
     heartbeat.withholds_lease = true;  // An unknown peer gets no lease.
-  }
-  if (asked != nullptr && asked->asks_copies) {
-    heartbeat.copies = voters_.ledger().CopiesAfter(asked->copies_after, kMaxCopySets);
-    heartbeat.more_copies = heartbeat.copies.size() == kMaxCopySets;
   }
   heartbeat.forgotten = membership_.BansFor(peer, now_, process_.rng);
 }
 
 Decider::Questions GossipDecider::WhomToHear() const {
-  return {voters_.coordinator().MustHearVoters(), voters_.coordinator().FormerVoters()};
+  return {voters_.coordinator().Abstaining(), voters_.coordinator().FormerVoters()};
 }
 
 // --- Questions -----------------------------------------------------------------------------------
@@ -296,13 +275,9 @@ bool GossipDecider::Confirmed() {
   return !voters_.coordinator().Abstaining() && voters_.quorum().Confirmed(View(), now_);
 }
 
-const CopySet& GossipDecider::AcceptedSet() const {
-  return voters_.ledger().CopiesOf(self().shard);
-}
-
 bool GossipDecider::AtRest() const {
   return !voters_.ledger().BlockedFor(self().shard, table_.self_id(), now_) &&
-         !voters_.coordinator().MustHearVoters();
+         !voters_.coordinator().Abstaining();
 }
 
 // While the host is stalled, elections stand still.
@@ -317,7 +292,6 @@ void GossipDecider::Save(PersistentState& state) const {
 void GossipDecider::Measure(Metrics::Gauges& gauges) const {
   gauges.last_vote_epoch = voters_.ledger().LastVoteEpoch().value;
   gauges.abstaining = voters_.coordinator().Abstaining();
-  gauges.lost_voters = voters_.coordinator().HasLostVoters();
   gauges.campaigning = voters_.coordinator().RoundStartedAt().has_value();
 }
 

@@ -13,8 +13,8 @@
 #include "core/gossip/candidate.h"
 #include "core/gossip/claims.h"
 #include "core/gossip/forgetting.h"
-#include "core/gossip/in_sync_sets.h"
 #include "core/gossip/lease_grants.h"
+#include "core/gossip/own_data.h"
 #include "core/gossip/own_slots.h"
 #include "core/gossip/peer_roles.h"
 #include "core/gossip/voters.h"
@@ -26,7 +26,7 @@ class GossipDecider : public Decider, protected Part {
  public:
   GossipDecider(const Platform& platform, std::optional<VoteLedgerState> ledger);
   // Must be called after the node table has been loaded.
-  void OnRestart() { acceptor_.RecallSuccessor(); }
+  virtual void OnRestart() {}
 
   bool Hears(Link& link, const Message& message) override;
   void OnHeader(Link& link, const Message& message, bool current) override;
@@ -51,7 +51,7 @@ class GossipDecider : public Decider, protected Part {
   Questions WhomToHear() const override;
   bool ElectionIsOpen(const ShardId& shard) const override;
   bool Confirmed() override;
-  const CopySet& AcceptedSet() const override;
+  const CopySet& AcceptedSet() const override { return no_set_; }
   bool AtRest() const override;
   Instant NextDeadline() const override;
   void Save(PersistentState& state) const override;
@@ -60,10 +60,11 @@ class GossipDecider : public Decider, protected Part {
 
  protected:
   const Voters& voters() const { return voters_; }
+  // While this is true the node neither stands, votes, serves nor supports a lease.
+  virtual bool Frozen() const { return false; }
 
  private:
   absl::Status Reset(ResetMode mode);
-  absl::Status Overrule();
   void FollowNextPrimary();
 
   Process& process_;
@@ -82,9 +83,10 @@ class GossipDecider : public Decider, protected Part {
   PeerRoles roles_;
   Acceptor acceptor_;
   Candidate candidate_;
-  InSyncSets sets_;
+  OwnData data_;
   OwnSlots slots_;
   Forgetting forgetting_;
+  const CopySet no_set_;
 };
 
 }  // namespace clusterkit

@@ -96,7 +96,6 @@ void OwnSlots::OnMoveStep(Link& link, const Header& header, const SlotMoveStep& 
   if (role_.must_follow()) return;
   SlotMarks::Reply reply = shard_.slot_marks.OnStep(header.sender, step, table_);
   effects_.Carry(reply);
-  if (step.tainted && !reply.answer.slots.Empty()) shard_.copy_sets.OnTaintedSlots();
   if (!reply.due.Empty() && MayTake()) Take(reply.due);
   outbox_.Send(link, std::move(reply.answer));
 }

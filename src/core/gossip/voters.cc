@@ -12,7 +12,6 @@ namespace clusterkit {
 
 Voters::Voters(const Platform& platform, LeaseGrants& grants, std::optional<VoteLedgerState> ledger)
     : Part(platform),
-      shard_(platform.shard),
       detector_(platform.detector),
       outbox_(platform.outbox),
       heartbeats_(platform.heartbeats),
@@ -29,25 +28,14 @@ void Voters::Follow() {
   }
   Count();
   followed_ = View().version();
-  const bool provisional = coordinator_.VotesProvisionally();
   if (coordinator_.OnView(View(), epoch_.value(), now_)) OnAdmitted();
-  // The cluster that this node has joined knows neither this node's term nor its in-sync set.
-  if (provisional && coordinator_.Abstaining()) shard_.copy_sets.OnNewRole();
   quorum_.CountOwnAnswer(coordinator_.SupportsOwnLease());
 }
 
 void Voters::Count() {
   const ClusterView& view = View();
-  const auto version = std::make_pair(view.voters_version(), ledger().doubts_version());
-  if (std::exchange(counted_, version) == version) return;
-  const auto counts = [this](const NodeView& node) {
-    return ledger().Counts(node.shard, node.id, node.term);
-  };
-  const std::vector<Voter> before = sets_.own_voters();
-  if (!sets_.Follow(view, counts)) return;
-  coordinator_.OnVoters(view, before);
-  sets_.Follow(view, counts);  // OnVoters() may have put some voters in doubt.
-  detector_.OnVoters(view.voters());
+  if (std::exchange(counted_, view.voters_version()) != view.voters_version() && sets_.Follow(view))
+    detector_.OnVoters(view.voters());
 }
 
 void Voters::OnAdmitted() {

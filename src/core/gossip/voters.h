@@ -8,15 +8,17 @@
 #include <utility>
 
 #include "clusterkit/failover_coordinator.h"
-#include "clusterkit/node_core.h"
+#include "core/node_core.h"
 #include "core/part.h"
 #include "engine/gossip/lease_quorum.h"
+#include "engine/gossip/vote_ledger.h"
+#include "engine/gossip/voter_admission.h"
 
 namespace clusterkit {
 
 class LeaseGrants;
 
-// Voters owns the engines that count voters. docs/internals/older_modes.md has their rules.
+// Voters owns the engines that count voters.
 class Voters : private Part {
  public:
   Voters(const Platform& platform, LeaseGrants& grants, std::optional<VoteLedgerState> ledger);
@@ -28,7 +30,6 @@ class Voters : private Part {
   void OnAdmitted();
   // Makes this node a new voter in whichever cluster it meets next.
   void Reset(ResetMode mode);
-  bool votes() const { return votes_; }
   VoterSets& sets() { return sets_; }
   FailoverCoordinator& coordinator() { return coordinator_; }
   const FailoverCoordinator& coordinator() const { return coordinator_; }
@@ -36,7 +37,6 @@ class Voters : private Part {
   LeaseQuorum& quorum() { return quorum_; }
 
  private:
-  OwnShard& shard_;
   FailureDetector& detector_;
   Outbox& outbox_;
   Heartbeats& heartbeats_;
@@ -44,9 +44,9 @@ class Voters : private Part {
   VoterSets sets_;
   FailoverCoordinator coordinator_;
   LeaseQuorum quorum_;
-  uint64_t followed_ = 0;                  // The version of a view.
-  bool votes_ = false;                     // This node is a voter.
-  std::pair<uint64_t, uint64_t> counted_;  // The versions of the view and of the ledger in `sets_`.
+  uint64_t followed_ = 0;  // The version of a view.
+  bool votes_ = false;     // This node is a voter.
+  uint64_t counted_ = 0;   // The voters_version() of the view in `sets_`.
 };
 
 }  // namespace clusterkit

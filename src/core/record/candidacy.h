@@ -5,7 +5,7 @@
 
 #include <optional>
 
-#include "clusterkit/node_core.h"
+#include "core/node_core.h"
 #include "core/part.h"
 #include "core/record/metadata_store.h"
 #include "engine/shard/handover.h"

@@ -11,7 +11,6 @@
 #include "core/heartbeats.h"
 #include "core/own_shard.h"
 #include "core/record/pace.h"
-#include "model/guest.h"
 #include "model/zone.h"
 
 namespace clusterkit::record {
@@ -101,7 +100,7 @@ void Controller::Advance(const Report& own) {
     Grant(requesting, proposal);
     Steer(proposal);
     if (ResignsAsSlow(proposal)) return metadata_.agreement().Wake();
-    AllowSwaps(proposal);
+    if (!proposal.content().short_promises) proposal.Edit().short_promises = true;
     if (!proposal.changes_voters() && !PassVoteOn(proposal)) ChooseVoters(proposal);
     Tidy(proposal);
   }
@@ -271,14 +270,11 @@ bool Controller::Unseat(const NodeId& node, Proposal& proposal) {
 
 const Member* Controller::SpareToSwapIn(const Proposal& proposal) {
   const Content& content = proposal.content();
-  if (!content.swaps_voters || metadata_.HasOlderMember()) return nullptr;
   const Member* best = nullptr;
   health::Condition of_best = health::Condition::kAway;
   for (const Member& member : content.members) {
     const Report* report = Heard(member);
-    if (report == nullptr || report->departs || proposal.voters().Has(member.seat) ||
-        !MayVote(member))
-      continue;
+    if (report == nullptr || report->departs || proposal.voters().Has(member.seat)) continue;
     const health::Condition condition =
         health_.ConditionOfVoter(member.seat.node, /*ready=*/true, content);
     if (condition == health::Condition::kHealthy) return &member;
@@ -341,28 +337,11 @@ bool Controller::IsReady(const Member& member) const {
                                                           : consensus.UpToDate(id)) == member.seat;
 }
 
-bool Controller::MayVote(const Member& member) const {
-  const KnownNode* node = table_.Find(member.seat.node);
-  return node == nullptr || !HostOfGuest(node->details);
-}
-
 bool Controller::LacksSpare(const Proposal& proposal) const {
   return std::ranges::none_of(proposal.content().members, [&](const Member& member) {
     const Report* report = Heard(member);
     return report != nullptr && !report->departs && !proposal.Votes(member.seat.node);
   });
-}
-
-// The metadata keeps the answer, because a later controller may never hear the voter that it has to
-// replace.
-void Controller::AllowSwaps(Proposal& proposal) const {
-  const auto was_heard = [this](const Seat& voter) {
-    return voter.node == table_.self_id() || metadata_.ReportOf(voter.node) != nullptr;
-  };
-  const bool before = proposal.content().swaps_voters;
-  const bool allowed =
-      !metadata_.HasOlderMember() && (before || std::ranges::all_of(proposal.voters(), was_heard));
-  if (allowed != before) proposal.Edit().swaps_voters = allowed;
 }
 
 // The controller cannot remove itself, so it resigns. If it is the only voter, it first adds its
@@ -374,16 +353,13 @@ bool Controller::PassVoteOn(Proposal& proposal) {
     const Row* row = content.RowOf(id);
     return row != nullptr && row->primary == id && !row->slots.Empty();
   };
-  const auto is_third = [this, found = 0](const Member& member) mutable {
-    return MayVote(member) && ++found == 3;
-  };
-  const bool lone = content.max_voters < 3 || std::ranges::none_of(content.members, is_third);
+  const bool lone = content.max_voters < 3 || content.members.size() < 3;
   if (!must_go_ && (!lone || serves(table_.self_id()))) return false;
   if (!MayChangeVoters(proposal)) return true;
   const Member* transferee = nullptr;
   for (const Member& member : content.members) {
     const Report* report = Heard(member);
-    if (report == nullptr || report == own_ || report->departs || !MayVote(member)) continue;
+    if (report == nullptr || report == own_ || report->departs) continue;
     if (!must_go_ && !serves(member.seat.node)) continue;
     if (transferee == nullptr || proposal.voters().Has(member.seat)) transferee = &member;
   }
@@ -414,7 +390,6 @@ void Controller::ChooseVoters(Proposal& proposal) {
   });
   std::vector<Contender> contenders;
   const auto contend = [&](const Member& member) {
-    if (!MayVote(member)) return;
     const bool votes = proposal.Votes(member.seat.node);
     const NodeHealth::Absence absence = health_.AbsenceOf(member.seat.node);
     if (absence.lasting && !votes) return;
@@ -452,8 +427,7 @@ void Controller::ChooseVoters(Proposal& proposal) {
   };
   const bool failed_return =
       !proposal.content().group && std::ranges::none_of(voters, forfeits_seat);
-  const VoterPolicy policy{
-      .max_voters = most, .swaps = proposal.content().swaps_voters, .failed_return = failed_return};
+  const VoterPolicy policy{.max_voters = most, .failed_return = failed_return};
   const auto next = NextVoters(voters, contenders, metadata_.seat(), policy);
   if (!next) {
     first_spare_ += looked_at;

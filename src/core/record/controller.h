@@ -59,12 +59,9 @@ class Controller : private Part {
   bool LeasesAreOver(Instant since) const;
   bool MayChangeVoters(const Proposal& proposal) const;
   bool IsReady(const Member& member) const;
-  // A guest does not, because it fails together with its host.
-  bool MayVote(const Member& member) const;
   // The member without a vote that is in the best condition, or null.
   const Member* SpareToSwapIn(const Proposal& proposal);
   bool LacksSpare(const Proposal& proposal) const;
-  void AllowSwaps(Proposal& proposal) const;
   bool PassVoteOn(Proposal& proposal);
   void ChooseVoters(Proposal& proposal);
   void OpenIdleSet(const Member& member, Proposal& proposal) const;

@@ -61,7 +61,7 @@ void InSync::Guard(bool confirmed) {
   if (now_ - *waits_since_ < options_.node_timeout || std::exchange(told_wait_, true)) return;
   const bool unproven = recorded().members == UnprovenSet({}).members;
   journal_.Tell({RecordEvent::Kind::kShardWaits,
-                 absl::StrCat(unproven ? "too few voters of release 0.1 are left to prove which "
+                 absl::StrCat(unproven ? "too few of the former voters are left to prove which "
                                          "copies of this shard have all safe writes"
                                        : "the copy here is not in the in-sync set of this shard, "
                                          "and no copy of that set has taken over",
@@ -81,8 +81,8 @@ bool InSync::Advance() {
   // A member cannot be retired while a set names it.
   const auto leaving = [&](const NodeId& id) { return asks_to_leave(id) || absences_.Gone(id); };
   sets.OnCommitted(recorded());
-  const CopySets::Decision decision = sets.Advance(
-      *view, {no_voters_, shard_.copy.status(), self().term, recorded(), leaving, leads, now_});
+  const CopySets::Decision decision =
+      sets.Advance(*view, {shard_.copy.status(), self().term, recorded(), leaving, leads, now_});
   effects_.Carry(decision);
   if (!decision.changed) return decision.stand;
   // The metadata now names this node's data. The operator's override applied to the earlier data.

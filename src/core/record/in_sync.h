@@ -35,7 +35,6 @@ class InSync : private Part {
   MetadataStore& metadata_;
   Candidacy& candidacy_;
   const Absences& absences_;
-  const VoterSets no_voters_;  // No voter answers by itself.
   const CopySet no_set_{};
   std::optional<Instant> waits_since_;
   bool told_wait_ = false;

@@ -60,10 +60,9 @@ bool MetadataReplication::Unpack(Note& note) {
 
 MetadataReplication::Held MetadataReplication::HeldBy(const Note& note) const {
   // A node without metadata cannot ask.
-  if (!note.report) return {0, 0, note.knows_receiver, note.knows_swaps};
-  if (note.consensus->cluster != metadata_.applied().cluster)
-    return {0, 0, note.wants_whole, note.knows_swaps};
-  return {note.holds_committed, note.holds_accepted, note.wants_whole, note.knows_swaps};
+  if (!note.report) return {0, 0, note.knows_receiver};
+  if (note.consensus->cluster != metadata_.applied().cluster) return {0, 0, note.wants_whole};
+  return {note.holds_committed, note.holds_accepted, note.wants_whole};
 }
 
 bool MetadataReplication::NeedsWhole(const Note& note) {
@@ -134,10 +133,9 @@ void MetadataReplication::Pack(Note& note, const NodeId& peer, const Note* stran
   bool sent_whole = false;
   const auto pack = [&](VersionPtr& version, DifferencePtr& difference) {
     if (version == nullptr) return;
-    const bool is_too_new = version->voters.swap && !held.knows_swaps;
     const bool is_too_large =
         base == nullptr && version->content->sparse && (sent_whole || !held.wants_whole);
-    if (is_too_new || is_too_large) {
+    if (is_too_large) {
       version = nullptr;
       note.withholds = true;
     } else if (base != nullptr) {

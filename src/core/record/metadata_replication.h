@@ -22,9 +22,6 @@ namespace clusterkit::record {
 // A version goes as its difference from a content that the receiver has named, if this node
 // remembers that content. Otherwise it goes whole. A whole version of a sparse cluster is large, so
 // it is withheld until the receiver asks, and a node asks one peer at a time.
-//
-// A node of a release before 0.4 gets no version with a swap of voters. It would pass the version
-// on without the swap, and a controller that got it so would not wait for the leases of the swap.
 class MetadataReplication : private Part {
  public:
   // How many contents a node remembers. A peer that is further behind needs the whole version.
@@ -50,7 +47,6 @@ class MetadataReplication : private Part {
   struct Held {
     uint64_t committed = 0, accepted = 0;  // Marks. Zero in another cluster.
     bool wants_whole = false;
-    bool knows_swaps = false;
   };
 
   const Content* Find(uint64_t mark) const;

@@ -58,11 +58,6 @@ bool MetadataStore::ReachesMajority() const {
   return agreement_->state().accepted->voters.IsQuorum(reached);
 }
 
-bool MetadataStore::HasOlderMember() const {
-  return std::ranges::any_of(older_,
-                             [this](const NodeId& id) { return content().Find(id) != nullptr; });
-}
-
 void MetadataStore::OnNote(const NodeId& from, const Note& note) {
   const Consensus::State& own = agreement_->state();
   const bool went_back = note.seen_term > own.term || note.seen_accepted > own.accepted->stamp;
@@ -95,11 +90,6 @@ void MetadataStore::OnNote(const NodeId& from, const Note& note) {
       hosting_.insert(from);
     } else {
       hosting_.erase(from);
-    }
-    if (note.knows_swaps) {
-      older_.erase(from);
-    } else {
-      older_.insert(from);
     }
   }
   peer.term = std::max(peer.term, note.consensus->term);

@@ -72,8 +72,6 @@ class MetadataStore : private Part {
   // The peer is online, and has spoken with that life.
   bool Reaches(const Seat& peer) const;
   bool ReachesMajority() const;
-  // A member has last spoken with a release that knows no swaps of voters.
-  bool HasOlderMember() const;
 
   // REQUIRES: the note has a report, and is of this cluster.
   void OnNote(const NodeId& from, const Note& note);
@@ -83,7 +81,6 @@ class MetadataStore : private Part {
     peers_.erase(peer);
     requesting_.erase(peer);
     hosting_.erase(peer);
-    older_.erase(peer);
     agreement_->consensus().Untrack(peer);
   }
   // Moves on to the newest committed version. Returns whether there is one, or another life.
@@ -116,7 +113,7 @@ class MetadataStore : private Part {
   ShardIndex index_;
   bool renewed_ = true;  // The node has begun a life since the last Advance().
   absl::btree_map<NodeId, Peer> peers_;
-  absl::btree_set<NodeId> requesting_, hosting_, older_;
+  absl::btree_set<NodeId> requesting_, hosting_;
   std::optional<NodeId> inviter_;  // Its next note tells `invited_as_of_`.
   Stamp invited_as_of_;            // The version that the last inviter had.
   // While recovering: since when, and the newest that members hold.

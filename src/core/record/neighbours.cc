@@ -11,7 +11,6 @@
 #include "core/own_shard.h"
 #include "core/peers.h"
 #include "core/record/pace.h"
-#include "model/guest.h"
 
 namespace clusterkit::record {
 
@@ -86,7 +85,6 @@ void Neighbours::Choose() {
   // A node that is no member goes on following its shard.
   for (const NodeId& id : metadata_.index().NodesOf(self().shard)) needed_.insert(id);
   if (self().primary) needed_.insert(*self().primary);
-  if (const std::optional<NodeId> host = HostOfGuest(self().details)) needed_.insert(*host);
   const OpenSlots& open = *platform_.shard.slot_marks.open();
   // A reshard comes back to its peers, so their links outlast the marks.
   for (const auto& [slot, mark] : open.marks()) Keep(mark.peer);

@@ -15,7 +15,6 @@
 #include "core/heartbeats.h"
 #include "core/outbox.h"
 #include "engine/hosted/hosting.h"
-#include "model/guest.h"
 #include "model/zone.h"
 
 namespace clusterkit::record {
@@ -129,8 +128,7 @@ std::vector<NodeId> Probing::ChooseWatchers(const ClusterView& view) const {
   // Those that are least likely to fail with this node come first, and then the next ids in turn.
   std::ranges::sort(watchers, {}, [&](const NodeId& id) {
     const NodeView& node = *view.Find(id);
-    return std::make_tuple(ProcessOf(node) == ProcessOf(own),
-                           ZoneKey(node.details) == ZoneKey(own.details),
+    return std::make_tuple(ZoneKey(node.details) == ZoneKey(own.details),
                            node.bus.host == own.bus.host, id < own.id, id);
   });
   watchers.resize(kWatchers);

@@ -279,8 +279,7 @@ bool Projection::Lead(const Row& row, bool new_history) {
   }
   if (elected) {
     const CopySet& set = row.in_sync;
-    shard_.copy_sets.OnElected(row.term,
-                               {!set.open(), set.tainted || row.unclean, set, row.unclean});
+    shard_.copy_sets.OnElected(row.term, {!set.open(), set.tainted || row.unclean});
   } else if (!holds) {
     shard_.copy_sets.OnNewRole();
   }

@@ -94,7 +94,8 @@ absl::Status RecordDecider::Reset(ResetMode mode) {
 
 // --- Recovery ------------------------------------------------------------------------------------
 
-// Release 0.1 had operators take over, or forget the lost voters, and then overrule.
+// kvserver's operators recover a cluster by a takeover, or by forgetting the lost voters, which
+// they follow with an overrule.
 absl::Status RecordDecider::Overrule() {
   const bool prepared = candidacy_.takes_over() || forgets_lost_;
   // The takeover, or an overrule at another node, may have done everything already.

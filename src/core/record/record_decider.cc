@@ -26,7 +26,6 @@
 #include "core/slot_transfers.h"
 #include "engine/membership/membership.h"
 #include "engine/seeds/arbitration.h"
-#include "model/guest.h"
 
 namespace clusterkit::record {
 RecordDecider::RecordDecider(const Platform& platform, Entrance entrance)
@@ -55,7 +54,7 @@ bool RecordDecider::Hears(Link& link, const Message& message) {
     if (heartbeat->kind != Heartbeat::Kind::kPong || heartbeat->stamp == 0) return true;
     return refusals_.Add(link, Goodbye::Reason::kVersion,
                          "this cluster keeps metadata, and its new nodes must, too: upgrade the "
-                         "node, and check Options::allow_record and Dialect::CarriesRecord");
+                         "node, and check CarriesRecord() of its Dialect and its StateStore");
   }
   note_ = DecodeNote(heartbeat->record);
   const NodeId& sender = message.header.sender;
@@ -65,6 +64,7 @@ bool RecordDecider::Hears(Link& link, const Message& message) {
       !replication_.Unpack(*note_)) {
     return refusals_.Add(link, Goodbye::Reason::kProtocol, "a malformed note about the metadata");
   }
+  if (!note_->knows_swaps) return refusals_.Add(link, Goodbye::Reason::kVersion, kPeerTooOld);
   replication_.OnNote(sender, *note_);
   // A member that was reset still answers pings, and has to be replaced all the same.
   if (!note_->report) {
@@ -130,7 +130,6 @@ void RecordDecider::OnHeader(Link& /*link*/, const Message& message, bool curren
     table_.Edit(sender.id).described = true;
     health_subscriber_.OnPlaced(sender.id);
   }
-  if (HostOfGuest(sender.details) == table_.self_id()) neighbours_.Contact(sender.id);
   if (self().primary != header.sender) return;
   shard_.copy_exit.OnPrimarySaid(header.left_out);
   if (header.open_slots && header.role == Role::kPrimary) {

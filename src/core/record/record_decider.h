@@ -44,7 +44,7 @@ struct Entrance {
     kMaker,   // The node has made a new generation, or a group of its own.
   } from = From::kDisk;
   Saved saved;
-  std::optional<VoteLedgerState> ledger;  // Of release 0.1. It is kept as it is.
+  std::optional<VoteLedgerState> ledger;  // Of elections by gossip. It is kept as it is.
   std::unique_ptr<Agreement> agreement = nullptr;
   std::vector<Command> deferred = {};  // Given during the switch.
 };
@@ -112,7 +112,6 @@ class RecordDecider final : public Decider, private Part {
   // record_departure.cc
   // A primary that is hosted here has a replica that could take over.
   bool HostedMayHandOver() const;
-  bool WaitsForGuest();
   bool AnotherMayStay() const;
   bool WaitsForReleases() const;
   void AdvanceDeparture();

@@ -5,7 +5,6 @@
 
 #include "core/own_role.h"
 #include "core/record/record_decider.h"
-#include "model/guest.h"
 
 namespace clusterkit::record {
 
@@ -23,17 +22,6 @@ bool RecordDecider::HostedMayHandOver() const {
   });
 }
 
-// A guest hands over or leaves while its process still runs. One that does not run just now may
-// have the last copy of its shard on this disk.
-bool RecordDecider::WaitsForGuest() {
-  return std::ranges::any_of(View().nodes(), [this](const auto& node) {
-    if (node->linked && HostOfGuest(node->details) == table_.self_id()) return true;
-    const Row* row = metadata_.content().RowOf(node->id);
-    return shard_.handover.leaving() && !node->linked && MayBeGuestOf(*node, View().self()) &&
-           row != nullptr && !row->in_sync.open() && row->in_sync.AdmitsCopyAt(node->id);
-  });
-}
-
 // A newcomer that this voter has helped to admit would be left without a majority, so in a group it
 // counts before it has spoken here.
 bool RecordDecider::AnotherMayStay() const {
@@ -45,8 +33,7 @@ bool RecordDecider::AnotherMayStay() const {
       return options_.group && node != &self() &&
              (node == nullptr || (!node->far && node->health == Health::kOnline));
     }
-    return !report->departs && metadata_.Reaches(other.seat) &&
-           HostOfGuest(node->details) != table_.self_id();
+    return !report->departs && metadata_.Reaches(other.seat);
   });
 }
 
@@ -66,9 +53,8 @@ bool RecordDecider::WaitsForReleases() const {
 void RecordDecider::AdvanceDeparture() {
   const Content& content = metadata_.content();
   const bool member = content.Find(table_.self_id()) != nullptr;
-  const bool has_guest = shard_.handover.goes() && WaitsForGuest();
-  const bool hosts = shard_.handover.leaving() &&
-                     (has_guest || !metadata_.index().HostedBy(table_.self_id()).empty());
+  const bool hosts =
+      shard_.handover.leaving() && !metadata_.index().HostedBy(table_.self_id()).empty();
   bool held = false;
   // The controller may reach a majority that this node does not, and only with this node's vote.
   const auto may_commit = [this] {
@@ -92,7 +78,7 @@ void RecordDecider::AdvanceDeparture() {
     };
     held = another_stays &&
            (leaves || releases || needs_vote(newest) || needs_vote(metadata_.applied()));
-    held = held || has_guest || HostedMayHandOver() || WaitsForReleases();
+    held = held || HostedMayHandOver() || WaitsForReleases();
   }
   // A voter that left all the same would count against the majority for good. The last members of a
   // group have nobody to pass their votes to, and stop as members.

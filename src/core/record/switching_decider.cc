@@ -26,18 +26,40 @@
 namespace clusterkit::record {
 namespace {
 
+constexpr char kLacksVoters[] =
+    "half of the voters or more are gone, or a shard has no clear primary. Start the nodes. If "
+    "they "
+    "are lost, let a replica take over from each lost primary, and forget them";
+
 bool WantsRecord(const Options& options) { return options.safe_writes || options.use_record; }
 
 }  // namespace
 
 SwitchingDecider::SwitchingDecider(const Platform& platform, std::optional<VoteLedgerState> ledger,
-                                   const Saved& saved,
-                                   std::optional<std::vector<Command>> from_founding)
-    : GossipDecider(platform, std::move(ledger)),
+                                   const Saved& saved)
+    : GossipDecider(platform, ledger),
       platform_(platform),
       sealing_(platform, saved),
-      stays_until_(from_founding ? now_ + options_.node_timeout : now_),
-      deferred_(std::move(from_founding).value_or(std::vector<Command>())) {}
+      stored_(std::move(ledger)) {
+  if (!options_.safe_writes) stored_.reset();
+}
+
+void SwitchingDecider::OnRestart() {
+  // A node without a vote has no set, and knows only by their terms that shards have had some.
+  const auto has_term = [](const auto& node) { return node->term.value != 0; };
+  const auto has_set = [](const VoteRecord& vote) { return !vote.copies.open(); };
+  if (!stored_) return;
+  if (std::ranges::none_of(View().nodes(), has_term) &&
+      std::ranges::none_of(stored_->votes, has_set))
+    return stored_.reset();
+  stored_voters_ = View().voters();
+}
+
+const CopySet& SwitchingDecider::AcceptedSet() const {
+  if (!Frozen()) return GossipDecider::AcceptedSet();
+  const auto vote = std::ranges::find(stored_->votes, self().shard, &VoteRecord::shard);
+  return vote != stored_->votes.end() ? vote->copies : GossipDecider::AcceptedSet();
+}
 
 // --- What peers say ------------------------------------------------------------------------------
 
@@ -49,8 +71,10 @@ bool SwitchingDecider::Hears(Link& link, const Message& message) {
     unwilling_.insert(sender);
   } else if (const auto note =
                  heartbeat != nullptr ? DecodeNote(heartbeat->record) : std::nullopt) {
+    if (!note->knows_swaps && (note->report || WantsRecord(options_)))
+      return refusals_.Add(link, Goodbye::Reason::kVersion, kPeerTooOld);
     const bool ours = sealing_.Shares(sender, *note);
-    // The claims of a node with metadata are not for the old rules.
+    // The claims of a node with metadata are not for gossip.
     if (note->report) return ours || OnRecordShown(link, *note);
     OnSwitchNote(sender, *note);
   }
@@ -143,11 +167,6 @@ uint64_t SwitchingDecider::Readiness() {
   // The switch would drop an operator's failover, also between two of its rounds.
   const Handover& handover = platform_.shard.handover;
   const bool busy = coordinator.RoundStartedAt() || handover.busy() || handover.replaces_primary();
-  // A voter that is still learning the in-sync sets would prove none.
-  const bool has_sets = std::ranges::any_of(
-      view.slot_owners(), [](const NodeView* owner) { return owner->term.value != 0; });
-  const bool learns = has_sets && coordinator.MustHearVoters() &&
-                      quiet < 2 * (options_.node_timeout + kLongestRound);
   // Silent voters may have a majority by a list that lacks this node, or names its predecessor.
   const auto may_differ = [&](const NodeId& id) {
     return absences_.Failed(id) && (coordinator.InheritsVote() || !absences_.Replaced(id));
@@ -155,7 +174,7 @@ uint64_t SwitchingDecider::Readiness() {
   const bool unconfirmed = view.IsVoter(table_.self_id()) &&
                            (coordinator.InheritsVote() || coordinator.Abstaining()) &&
                            std::ranges::any_of(view.voters(), may_differ);
-  return whole && !busy && !learns && !unconfirmed && !platform_.process.gone ? digest : 0;
+  return whole && !busy && !unconfirmed && !platform_.process.gone ? digest : 0;
 }
 
 // A node that is left out must hold no lease by this node's word, and a forgotten one stays so.
@@ -175,10 +194,11 @@ bool SwitchingDecider::TakesPartNow(const NodeId& node) {
   return !away || (unwilling_.contains(node) && !table_.facts(node).stranger);
 }
 
-// After an upgrade, a silent node may still run release 0.1, so the switch waits until that node is
-// gone. A process that began empty and has heard only willing peers takes its cluster for new.
-// The node must leave no slots without a primary, and the other voters must survive a failure.
+// A silent node may be unable to keep metadata, so the switch waits until that node is gone. A
+// process that began empty and has heard only willing peers takes its cluster for new. The node
+// must leave no slots without a primary, and the other voters must survive a failure.
 bool SwitchingDecider::MayLeaveOutEarly(const NodeId& node) {
+  if (Frozen()) return true;  // Nobody serves meanwhile.
   constexpr int kFewestVoters = 3;
   const auto remains = [this](const NodeId& id) { return !absences_.Failed(id); };
   return platform_.process.began_empty && unwilling_.empty() && table_.slots().CountOf(node) == 0 &&
@@ -186,18 +206,17 @@ bool SwitchingDecider::MayLeaveOutEarly(const NodeId& node) {
 }
 
 void SwitchingDecider::Explain(const std::string& why) {
-  if (now_ - changed_at_ < options_.RetireAfter() || std::exchange(explained_, true)) return;
-  journal_.Tell(
-      {RecordEvent::Kind::kNotCarried,
-       "the cluster keeps the rules of release 0.1, under which a lost disk needs an operator: " +
-           why});
+  if (now_ - changed_at_ < 2 * options_.node_timeout || std::exchange(explained_, true)) return;
+  journal_.Tell({RecordEvent::Kind::kNotCarried,
+                 absl::StrCat("the cluster has no metadata yet, and so ",
+                              Frozen() ? "serves no slot: " : "takes no safe write: ", why)});
 }
 
 void SwitchingDecider::Found() {
   const std::shared_ptr<const ClusterView> view = SharedView();
   const auto takes_part = [this](const NodeId& id) { return TakesPartNow(id); };
   const auto founder = std::ranges::find_if(view->voters(), takes_part);
-  if (founder == view->voters().end()) return;
+  if (founder == view->voters().end()) return Explain(kLacksVoters);
   if (*founder != table_.self_id()) {
     // The founder hears at once that this node is ready.
     Link* link =
@@ -211,10 +230,10 @@ void SwitchingDecider::Found() {
     const auto heard = heard_.find(peer);
     if (heard == heard_.end() || heard->second.ready != ready_ ||
         table_.Find(peer)->health != Health::kOnline) {
-      return Explain(absl::StrCat(
-          "node ", peer.ToHex(),
-          " is not ready for a record. Upgrade it, switch its safe writes or use_record on, or "
-          "forget it"));
+      return Explain(
+          absl::StrCat("node ", peer.ToHex(),
+                       " is not ready for a record. Start it with safe writes or use_record, or "
+                       "forget it"));
     }
     round = std::max(round, heard->second.ballot.round);
   }
@@ -222,9 +241,7 @@ void SwitchingDecider::Found() {
   const VersionPtr first =
       FirstVersion(*view, {round + 1, platform_.process.rng.Next() | 1}, takes_part);
   if (first == nullptr || !AgreesWithSelf(*first->content, *view)) {
-    return Explain(
-        "half of the voters or more are gone, or a shard has no clear primary. Forget the nodes "
-        "that are lost");
+    return Explain(kLacksVoters);
   }
   sealing_.Propose(first);
   OnSealed();
@@ -236,21 +253,17 @@ void SwitchingDecider::OnSealed() {
 }
 
 Seal SwitchingDecider::OwnSeal() {
-  const FailoverCoordinator& coordinator = voters().coordinator();
   Seal seal;
   seal.epoch = epoch_.value();
   seal.config_epoch = self().config_epoch;
-  seal.admitted = View().IsVoter(table_.self_id()) && !coordinator.MustHearVoters() &&
-                  !coordinator.InheritsVote();
-  for (const VoteRecord& vote : coordinator.ledger().CopiesAfter(std::nullopt, kMaxMembers)) {
-    seal.sets.push_back({vote.shard, vote.copies});
-  }
-  const OwnShard& shard = platform_.shard;
-  if (IsPrimary() && shard.copy_sets.elected()) {
-    seal.process = platform_.process.incarnation;
-    seal.copy = shard.copy.status().copy;
-    seal.must_have = shard.copy_sets.copies()->must_have;
-    seal.agreed = shard.copy_sets.copies()->agreed;
+  seal.admitted = View().IsVoter(table_.self_id()) && !voters().coordinator().Abstaining();
+  if (!Frozen()) return seal;
+  const VoterMemory& voter = stored_->voter;
+  seal.admitted = voter.admitted && !voter.inherits && voter.lost.to_hear == 0;
+  seal.former_voters = stored_voters_.size();
+  for (const VoteRecord& vote : stored_->votes) {
+    if (vote.copies.term.value != 0 && seal.sets.size() < kMaxMembers)
+      seal.sets.push_back({vote.shard, vote.copies});
   }
   return seal;
 }
@@ -301,6 +314,14 @@ absl::Status SwitchingDecider::Execute(const Command& command) {
   const bool overrules = std::holds_alternative<command::OverruleDataGuard>(command);
   if (sealed() && (resets || (overrules && (InMinority() || SealLacksMajority()))))
     sealing_.Break();
+  if (resets) stored_.reset();
+  const auto* failover = std::get_if<command::Failover>(&command);
+  if (Frozen() && failover != nullptr && failover->mode != FailoverMode::kTakeover) {
+    return absl::FailedPreconditionError(
+        "no replica is elected until the cluster has metadata, which tells who has all safe "
+        "writes: "
+        "start the other nodes; if half of the voters are lost, take over, which may lose writes");
+  }
   if (!sealed()) {
     ExecuteDeferred();
     return GossipDecider::Execute(command);
@@ -348,6 +369,9 @@ void SwitchingDecider::Decide() {
     const bool needed = table_.Find(peer) == nullptr || self().primary == peer;
     if (!needed && table_.slots().CountOf(peer) == 0) platform_.peers.Remove(peer, std::nullopt);
   }
+  if (!options_.safe_writes) stored_.reset();  // Elections by gossip outdate the sets.
+  const auto votes = [this](const NodeId& id) { return View().IsVoter(id); };
+  lost_voters_ = lost_voters_ || (Frozen() && !std::ranges::all_of(stored_voters_, votes));
   if (shown_ != nullptr) return;
   if (sealed()) {
     sealed()->Advance();
@@ -373,15 +397,19 @@ void SwitchingDecider::ExecuteDeferred() {
 }
 
 std::optional<VoteLedgerState> SwitchingDecider::Ledger() const {
+  if (Frozen()) {
+    // After a restart this node would not know how many voters there were, of which half must tell.
+    VoteLedgerState ledger = *stored_;
+    ledger.voter.admitted = ledger.voter.admitted && !lost_voters_;
+    return ledger;
+  }
   PersistentState state;
   GossipDecider::Save(state);
   return std::move(state.ledger);
 }
 
 bool SwitchingDecider::HasNothingToSwitch() {
-  if (!platform_.seeds.has_seeds() || sealed() || now_ < stays_until_ ||
-      table_.slots().AssignedCount() > 0)
-    return false;
+  if (!platform_.seeds.has_seeds() || sealed() || table_.slots().AssignedCount() > 0) return false;
   return std::ranges::none_of(View().nodes(), [](const auto& node) {
     return node->term.value != 0 || node->role == Role::kReplica;
   });
@@ -414,8 +442,7 @@ std::unique_ptr<Decider> SwitchingDecider::TakeSuccessor() {
     saved.anew = member != nullptr && member->shard != self().shard;
     // The record knows no in-sync set of these slots, so nothing would tell that they lack data.
     const CopyId own{table_.self_id(), platform_.shard.copy.status().copy};
-    const bool lost = platform_.shard.data_guard.active() &&
-                      !voters().ledger().CopiesOf(self().shard).Admits(own) &&
+    const bool lost = platform_.shard.data_guard.active() && !AcceptedSet().Admits(own) &&
                       table_.ReplicasOf(own.node).empty();
     if (member == nullptr && lost) {
       journal_.Tell({RecordEvent::Kind::kShardWaits,
@@ -459,7 +486,7 @@ void SwitchingDecider::Complete(Heartbeat& heartbeat, const NodeId& peer, const 
 
 bool SwitchingDecider::AtRest() const {
   const bool may_switch = WantsRecord(options_) && now_ - changed_at_ < options_.node_timeout;
-  return !sealed() && !may_switch && GossipDecider::AtRest();
+  return !sealed() && !Frozen() && !may_switch && GossipDecider::AtRest();
 }
 
 Instant SwitchingDecider::NextDeadline() const {
@@ -467,7 +494,7 @@ Instant SwitchingDecider::NextDeadline() const {
 }
 
 void SwitchingDecider::Save(PersistentState& state) const {
-  GossipDecider::Save(state);
+  state.ledger = Ledger();
   if (sealing_.ballot() != Ballot()) state.record = Encode(sealing_.ToSave());
 }
 

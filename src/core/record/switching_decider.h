@@ -1,4 +1,4 @@
-// SwitchingDecider goes by the rules of release 0.1 until the node has cluster metadata.
+// SwitchingDecider goes by gossip until the node has cluster metadata.
 
 #ifndef CLUSTERKIT_CORE_RECORD_SWITCHING_DECIDER_H_
 #define CLUSTERKIT_CORE_RECORD_SWITCHING_DECIDER_H_
@@ -22,16 +22,17 @@
 namespace clusterkit::record {
 
 // When all nodes of a cluster with safe writes are ready, and agree on its configuration, the
-// smallest voter makes a first version. Each node that seals the version stops the old rules, and
-// tells which in-sync sets it knows. A node with seeds that has nothing to switch leaves these
-// rules for the FoundingDecider.
+// smallest voter makes a first version. Each node that seals the version stops deciding by gossip.
+// A node with seeds that has nothing to switch goes on with the FoundingDecider.
+//
+// Releases up to 0.4 could keep in-sync sets in the voters' ledgers. Gossip would elect a copy that
+// lacks safe writes, so a node with such a state is Frozen(), and its seal carries the sets.
 class SwitchingDecider final : public GossipDecider {
  public:
-  // `from_founding`: the commands that a FoundingDecider has passed on, if the node comes from one.
   SwitchingDecider(const Platform& platform, std::optional<VoteLedgerState> ledger,
-                   const Saved& saved,
-                   std::optional<std::vector<Command>> from_founding = std::nullopt);
+                   const Saved& saved);
 
+  void OnRestart() override;
   bool Hears(Link& link, const Message& message) override;
   void OnHeader(Link& link, const Message& message, bool current) override;
   void OnPong(const Header& header, const Heartbeat& pong, Instant sent) override;
@@ -45,6 +46,7 @@ class SwitchingDecider final : public GossipDecider {
   std::optional<ServeLease::Ends> LeaseEnd() override;
   void Complete(Heartbeat& heartbeat, const NodeId& peer, const Heartbeat* asked,
                 bool durable) override;
+  const CopySet& AcceptedSet() const override;
   bool AtRest() const override;
   bool AwaitsCommit() const override { return !deferred_.empty() && !InMinority(); }
   Instant NextDeadline() const override;
@@ -58,8 +60,9 @@ class SwitchingDecider final : public GossipDecider {
     std::optional<Seal> seal;  // For the ballot that this node is sealed in.
   };
 
-  // Null: the node goes by the old rules.
+  // Null: the node goes by gossip.
   Agreement* sealed() const { return sealing_.agreement(); }
+  bool Frozen() const override { return stored_ && options_.safe_writes; }
   void OnSwitchNote(const NodeId& from, const Note& note);
   bool OnRecordShown(Link& link, const Note& note);
   bool IsForeign(const Content& content);
@@ -84,7 +87,10 @@ class SwitchingDecider final : public GossipDecider {
   Absences absences_{platform_};
   Refusals refusals_{platform_};
   Sealing sealing_;
-  Instant stays_until_;  // Peers have so long to show this node their slots.
+  // The ledger as it was loaded, and the voters at that time. Empty: it matters to no safe write.
+  std::optional<VoteLedgerState> stored_;
+  std::vector<NodeId> stored_voters_;
+  bool lost_voters_ = false;  // One of those has ceased to be a voter since.
   std::vector<Command> deferred_;
   VersionPtr shown_;  // A peer's metadata, which this node is about to join.
   absl::btree_map<NodeId, Heard> heard_;

@@ -37,7 +37,7 @@ bool TokenBase::CatchUp(Proposal& proposal) {
   }
   // Of three clocks, one that is wrong moves the median neither way.
   if (clocks.size() < 3 && !all_spoke && now_ - began_ < options_.node_timeout) return false;
-  // Members of earlier releases tell no clock.
+  // One clock decides only for a node that is alone.
   if (clocks.size() > 1 || alone) proposal.RaiseTokens(AgreedTime(std::move(clocks)));
   return true;
 }

@@ -10,7 +10,6 @@
 #include "core/own_role.h"
 #include "core/peers.h"
 #include "core/record/record_decider.h"
-#include "core/record/switching_decider.h"
 #include "core/seeds/seed_dialer.h"
 #include "engine/membership/membership.h"
 #include "engine/seeds/arbitration.h"
@@ -42,16 +41,13 @@ FoundingDecider::FoundingDecider(const Platform& platform, const FreshStart& sta
 
 // --- What peers say ------------------------------------------------------------------------------
 
-bool FoundingDecider::Hears(Link& /*link*/, const Message& message) {
+bool FoundingDecider::Hears(Link& link, const Message& message) {
   const auto* heartbeat = std::get_if<Heartbeat>(&message.body);
   if (heartbeat == nullptr) return false;
   const Header& header = message.header;
   const std::optional<Note> note = DecodeNote(heartbeat->record);
-  const bool keeps_old_rules =
-      (!note || !note->report) &&
-      (header.claim_digest != 0 || header.role == Role::kReplica || header.term.value != 0);
-  if (keeps_old_rules && !sealed()) for_older_mode_.emplace();
   if (!note) return true;
+  if (!note->knows_swaps) return refusals_.Add(link, Goodbye::Reason::kVersion, kPeerTooOld);
   review_due_ = true;
   const bool shares = sealing_.Shares(header.sender, *note);
   if (!seekers_.OnNote(header.sender, *note) || !note->knows_receiver) return true;
@@ -92,11 +88,10 @@ void FoundingDecider::OnHeader(Link& /*link*/, const Message& message, bool curr
 absl::Status FoundingDecider::Execute(const Command& command) {
   if (std::holds_alternative<command::Recover>(command)) return PlanRecovery().status();
   if (options_.group) return absl::FailedPreconditionError("this node has not found its group yet");
-  if (sealed() && !std::holds_alternative<command::Reset>(command))
-    return absl::FailedPreconditionError(
-        "this node is bootstrapping a cluster: try again in a moment");
+  if (!std::holds_alternative<command::Reset>(command))
+    return absl::FailedPreconditionError("this node has not found its cluster yet");
   if (sealed()) sealing_.Break();
-  for_older_mode_ = {command};
+  fresh_start_ = {"this node was reset", seekers_.heritage()};
   return absl::OkStatus();
 }
 
@@ -143,11 +138,9 @@ void FoundingDecider::DropLostPeers() {
   };
   const bool has_seed =
       platform_.seeds.has_seeds() && std::ranges::any_of(table_.Peers(), is_linked_seed);
-  const bool by_gossip = LearnsByGossip();
   for (const NodeId& peer : table_.Peers()) {
-    // A peer may also be about to learn of this node, by gossip or by its introduction.
-    const bool has_dropped =
-        !by_gossip && seekers_.IsUnknownTo(peer) && !platform_.membership.Introduces(peer);
+    // A peer may also be about to learn of this node, by its introduction.
+    const bool has_dropped = seekers_.IsUnknownTo(peer) && !platform_.membership.Introduces(peer);
     if (sealed() && TakesPart(sealing_.first(), peer)) {
       if (has_dropped) platform_.membership.Introduce(peer);
     } else if (table_.Find(peer)->health != Health::kOnline || (has_dropped && has_seed)) {
@@ -157,7 +150,8 @@ void FoundingDecider::DropLostPeers() {
 }
 
 void FoundingDecider::Decide() {
-  if (shown_ != nullptr || fresh_start_ || for_older_mode_) return;
+  refusals_.Carry();
+  if (shown_ != nullptr || fresh_start_) return;
   if (Agreement* agreement = sealing_.agreement()) {
     agreement->Advance();
     const Content::Phase phase = sealing_.first().content->phase;
@@ -192,15 +186,13 @@ void FoundingDecider::Propose() {
   std::optional<Seekers::Plan> plan = seekers_.PlanFounding(sealing_.ballot());
   if (!plan || HostIsStalled() || !sealing_.MayPropose()) return;
   plan->charter.ballot.cluster = platform_.process.rng.Next() | 1;
-  const VersionPtr first = FoundingVersion(plan->founders, plan->charter,
-                                           platform_.seeds.book().seeds()->copies, options_);
+  const VersionPtr first = FoundingVersion(plan->founders, plan->charter, options_);
   // Copies of one state file would have one shard.
   if (first != nullptr && IsSound(*first)) sealing_.Propose(first);
 }
 
 void FoundingDecider::FoundAlone(const Charter& charter) {
-  const VersionPtr first =
-      FoundingVersion(seekers_.PlanAlone().founders, charter, /*copies=*/1, options_);
+  const VersionPtr first = FoundingVersion(seekers_.PlanAlone().founders, charter, options_);
   if (first == nullptr) return;
   Version version = *first;
   version.content = std::make_shared<Content>(FoundingInForce(*first->content, options_));
@@ -258,10 +250,6 @@ std::unique_ptr<Decider> FoundingDecider::TakeSuccessor() {
   } else if (fresh_start_) {
     StartOver(platform_, *fresh_start_);
     return std::make_unique<FoundingDecider>(platform_, *fresh_start_);
-  } else if (for_older_mode_) {
-    platform_.heartbeats.SetSparse(false);
-    return std::make_unique<SwitchingDecider>(platform_, ledger_, sealing_.ToSave(),
-                                              std::move(for_older_mode_));
   } else {
     return nullptr;
   }

@@ -10,14 +10,14 @@
 #include <vector>
 
 #include "core/decider.h"
+#include "core/record/refusals.h"
 #include "core/record/sealing.h"
 #include "core/seeds/seekers.h"
 #include "core/seeds/start_over.h"
 
 namespace clusterkit::record {
 
-// The node owns nothing and serves nothing meanwhile. A cluster that keeps the rules of release
-// 0.1, or a host that gives out slots by hand, leads it to the SwitchingDecider instead.
+// The node owns nothing and serves nothing meanwhile.
 class FoundingDecider final : public Decider, private Part {
  public:
   FoundingDecider(const Platform& platform, std::optional<VoteLedgerState> ledger,
@@ -46,8 +46,7 @@ class FoundingDecider final : public Decider, private Part {
   void Complete(Heartbeat& heartbeat, const NodeId& peer, const Heartbeat* asked,
                 bool durable) override;
   Questions WhomToHear() const override { return {}; }
-  // Seekers of release 0.3 name no proposer, so only their gossip brings the others together.
-  bool LearnsByGossip() const override { return seekers_.ReachesOlderSeeker(); }
+  bool LearnsByGossip() const override { return false; }
   std::string WhyNoCluster() const override;
   bool ElectionIsOpen(const ShardId& /*shard*/) const override { return false; }
   bool Confirmed() override { return false; }
@@ -72,15 +71,15 @@ class FoundingDecider final : public Decider, private Part {
   void AskArbiter();
 
   const Platform& platform_;
-  std::optional<VoteLedgerState> ledger_;  // Of release 0.1. It is kept as it is.
+  std::optional<VoteLedgerState> ledger_;  // Of elections by gossip. It is kept as it is.
   Sealing sealing_;
   Seekers seekers_;
+  Refusals refusals_{platform_};
   const CopySet no_set_;
   bool review_due_ = true;
   // At most one of these leads to the next decider.
   VersionPtr shown_, own_;  // A peer's metadata, or what an arbiter has let this node make.
   std::optional<FreshStart> fresh_start_;
-  std::optional<std::vector<Command>> for_older_mode_;
 };
 
 }  // namespace clusterkit::record

@@ -5,7 +5,6 @@
 #include "core/connections.h"
 #include "core/decider.h"
 #include "engine/hosted/hosting.h"
-#include "model/guest.h"
 
 namespace clusterkit::record {
 namespace {
@@ -48,8 +47,7 @@ std::vector<Endpoint> SeedDialer::LostMembers() {
   for (const NodeId& id : table_.troubled()) {
     const KnownNode& node = *table_.Find(id);
     if (lost.size() == kMostLostMembers) break;
-    if (!node.linked && !node.bus.host.empty() && !HostOfGuest(node.details))
-      lost.push_back(node.bus);
+    if (!node.linked && !node.bus.host.empty()) lost.push_back(node.bus);
   }
   return lost;
 }
@@ -168,7 +166,7 @@ bool SeedDialer::JudgeAnswer(const Link& link, const Hello& hello) {
   if (dials == dials_.end() || !book_.addresses().contains(bus)) return false;
   dials->second.link.reset();
   dials->second.told_silence = false;
-  // Only its refusal will show that a node of an earlier release belongs to another cluster.
+  // Only its refusal will show that a node without seeds belongs to another cluster.
   if (!hello.seeds) dials->second.next = now_ + options_.HandshakeTimeout();
   const bool stays_out = ending_.contains(hello.incarnation) || WasRemoved(hello.sender);
   return book_.OnAnswer(bus, hello.sender, hello.seeds, OwnGreeting(), now_) && !stays_out;

@@ -64,16 +64,6 @@ bool Seekers::IsSeeker(const NodeId& peer) const {
   return seeking && !seeking->proposer.IsZero();
 }
 
-bool Seekers::IsOlderSeeker(const NodeId& peer) const {
-  return IsReached(peer) && !peers_.at(peer).seeking && peers_.at(peer).cluster == 0 &&
-         table_.Find(peer)->details.metadata.contains(kSeekingKey);
-}
-
-bool Seekers::ReachesOlderSeeker() const {
-  return std::ranges::any_of(peers_,
-                             [this](const auto& peer) { return IsOlderSeeker(peer.first); });
-}
-
 bool Seekers::Backs(const NodeId& proposer) const { return backed_.contains(proposer); }
 
 bool Seekers::IsUnknownTo(const NodeId& peer) const {
@@ -139,7 +129,7 @@ std::string Seekers::FindObjection() {
   }
   if (book.seeds()->keeps_data) return kKeepsData;
   return book.SignOfCluster(now_ - options_.HandshakeTimeout(),
-                            [this](const NodeId& id) { return IsNew(id); });
+                            [this](const NodeId& id) { return IsSeeker(id); });
 }
 
 Stance Seekers::TakeStance(const NodeId& proposer) {
@@ -147,7 +137,7 @@ Stance Seekers::TakeStance(const NodeId& proposer) {
   const bool ordered = now_ < order_lapses_;
   // A node that follows another proposer may be about to have another cluster.
   roll_ = book.CallRoll(ordered ? order_ : BootstrapOrder(), [&](const NodeId& id) {
-    return IsOlderSeeker(id) || (IsSeeker(id) && peers_.at(id).seeking->proposer == proposer);
+    return IsSeeker(id) && peers_.at(id).seeking->proposer == proposer;
   });
   if (!roll_.missing.empty()) return Stance::kDoubts;
   if (ordered) return order_.without.empty() ? Stance::kOrders : Stance::kOverrules;
@@ -161,7 +151,7 @@ absl::Status Seekers::TakeOrder(const BootstrapOrder& order) {
   if (book.seeds()->keeps_data) return absl::FailedPreconditionError(kKeepsData);
   std::string why = FindObjection();
   if (why.empty())
-    why = WhyIncomplete(book.CallRoll(order, [this](const NodeId& id) { return IsNew(id); }));
+    why = WhyIncomplete(book.CallRoll(order, [this](const NodeId& id) { return IsSeeker(id); }));
   if (!why.empty()) return absl::UnavailableError(why);
   order_ = order;
   order_lapses_ = now_ + 3 * options_.HandshakeTimeout();
@@ -174,7 +164,7 @@ std::string Seekers::BootstrapCommand() const {
 
 std::string Seekers::WhyIncomplete(const SeedBook::RollCall& roll) const {
   if (roll.missing.empty()) {
-    const auto is_new = [this](const auto& peer) { return IsNew(peer.first); };
+    const auto is_new = [this](const auto& peer) { return IsSeeker(peer.first); };
     const auto count = static_cast<uint64_t>(std::ranges::count_if(peers_, is_new)) + 1;
     return count < roll.needs ? TooFewHaveMet(count, roll.needs) : "";
   }
@@ -236,7 +226,6 @@ std::string Seekers::WhyNotWith(const std::vector<NodeId>& followers) const {
     const Seeking& seeking = *peers_.at(id).seeking;
     if (seeking.stance == stance) needs = std::max(needs, seeking.needs);
   }
-  for (const auto& [id, peer] : peers_) count += IsOlderSeeker(id) ? 1 : 0;
   if (count < needs) return TooFewHaveMet(count, needs);
   if (stance != Stance::kOverrules && doubts) {
     return absl::StrCat(kBootstrapGoesOn,

@@ -48,7 +48,6 @@ class Seekers : private Part {
   // Whether this node is ready to found with that proposer, or was a moment ago. Founders that seal
   // are no seekers any more, which leaves the last ones with too few peers.
   bool Backs(const NodeId& proposer) const;
-  bool ReachesOlderSeeker() const;
   bool IsUnknownTo(const NodeId& peer) const;  // By that peer's last note.
   bool HasSealed(const NodeId& peer, uint64_t cluster) const;
   // Empty: this node is not to propose a founding now.
@@ -69,9 +68,6 @@ class Seekers : private Part {
 
   bool IsReached(const NodeId& peer) const;
   bool IsSeeker(const NodeId& peer) const;
-  // A seeker of release 0.3 cannot found with this one. It counts, and joins afterwards.
-  bool IsOlderSeeker(const NodeId& peer) const;
-  bool IsNew(const NodeId& peer) const { return IsSeeker(peer) || IsOlderSeeker(peer); }
   std::string FindObjection();
   Seeking::Stance TakeStance(const NodeId& proposer);
   // For an operator. Empty: all have answered, and they are enough.

@@ -3,6 +3,8 @@
 #include <algorithm>
 
 #include "clusterkit/failover_coordinator.h"
+#include "engine/gossip/vote_ledger.h"
+#include "engine/gossip/voter_admission.h"
 #include "model/successor_rank.h"
 
 namespace clusterkit {
@@ -16,13 +18,6 @@ uint64_t IndexAmongFailedShards(const ClusterView& view, const ShardId& shard) {
     if (owner->health != Health::kOnline) failed.insert(owner->shard);
   }
   return static_cast<uint64_t>(std::distance(failed.begin(), failed.lower_bound(shard)));
-}
-
-// All primaries may stand for their own places at once, when a cluster begins with safe writes.
-uint64_t IndexAmongPrimaries(const ClusterView& view) {
-  const std::vector<const NodeView*>& owners = view.slot_owners();
-  return static_cast<uint64_t>(std::find(owners.begin(), owners.end(), &view.self()) -
-                               owners.begin());
 }
 
 std::vector<const NodeView*> SiblingsThatMayStand(const ClusterView& view) {
@@ -64,9 +59,9 @@ void FailoverCoordinator::OnProgress(const NodeId& node, const Progress& progres
 }
 
 void FailoverCoordinator::Untrack(const NodeId& node) {
-  ledger_.OnForgotten(node);
+  for (const VoteRecord& vote : ledger_->OpenRounds(Instant::InfinitePast()))
+    ledger_->EndRound(vote.shard, vote.epoch, node);
   siblings_.erase(node);
-  heard_up_to_.erase(node);
 }
 
 bool FailoverCoordinator::RemembersOnly(absl::FunctionRef<bool(const NodeId&)> known) const {
@@ -90,9 +85,8 @@ void FailoverCoordinator::ForgetStandRequest() {
   if (!Commanded()) consent_.reset();
 }
 
-void FailoverCoordinator::OnCommand(const NodeId& primary, bool agreed, bool anyway,
-                                    Instant until) {
-  consent_ = Consent{primary, until, /*commanded=*/true, agreed, anyway};
+void FailoverCoordinator::OnCommand(const NodeId& primary, bool agreed, Instant until) {
+  consent_ = Consent{primary, until, /*commanded=*/true, agreed};
   refused_ = 0;
   // What was waited for until now has no more to do with it; an open round may go on.
   if (!std::holds_alternative<Campaigning>(state_)) state_ = Idle{};
@@ -110,14 +104,11 @@ bool FailoverCoordinator::DataIsOld(const NodeId& primary, Instant now) const {
          !(consent_->left.synced && Progress::Compare(own_, consent_->left) > 0);
 }
 
-Ineligible FailoverCoordinator::Eligibility(const ClusterView& view, const NodeView& primary,
-                                            bool consent, Instant now) const {
+Ineligible FailoverCoordinator::Eligibility(const NodeView& primary, bool consent,
+                                            Instant now) const {
   if (options_->no_failover && !(consent && Commanded())) return Ineligible::kNoFailover;
-  // With safe writes a primary without slots may have the keys of slots that are on their way.
-  if (primary.slot_count == 0 && view.self().term.value == 0) return Ineligible::kPrimaryHasNoSlots;
+  if (primary.slot_count == 0) return Ineligible::kPrimaryHasNoSlots;
   if (!own_.synced) return Ineligible::kNeverSynced;
-  // With safe writes the voters know which copies have everything, however old these are.
-  if (view.self().term.value != 0 && own_copy_ != 0) return Ineligible::kNone;
   return DataIsOld(primary.id, now) ? Ineligible::kDataTooOld : Ineligible::kNone;
 }
 
@@ -171,14 +162,6 @@ std::vector<ElectionStep> FailoverCoordinator::Advance(const ClusterView& view, 
   const NodeView* primary =
       self.role == Role::kReplica && self.primary ? view.Find(*self.primary) : nullptr;
   const auto* round = std::get_if<Campaigning>(&state_);
-  if (self.role == Role::kPrimary && round != nullptr && round->primary == self.id) {
-    Count(view, now, rng, steps);
-    return steps;
-  }
-  if (const auto* resting = std::get_if<Resting>(&state_);
-      self.role == Role::kPrimary && resting != nullptr && now < resting->until) {
-    return steps;  // It may stand for its own place then.
-  }
   // The primary may have raised its config epoch meanwhile: then this round cannot take its slots.
   const bool too_late =
       round != nullptr && primary != nullptr && primary->config_epoch >= round->epoch;
@@ -197,11 +180,11 @@ std::vector<ElectionStep> FailoverCoordinator::Advance(const ClusterView& view, 
   const bool consent = HasConsent(primary->id, now);
   if (primary->health != Health::kFail && !consent) {
     Stop(ElectionEnded::How::kPrimaryBack, view, steps);
-    timeouts_ = out_of_sync_ = refused_ = 0;
+    timeouts_ = refused_ = 0;
     last_ineligible_ = Ineligible::kNone;
     return steps;
   }
-  if (Ineligible reason = Eligibility(view, *primary, consent, now); reason != Ineligible::kNone) {
+  if (Ineligible reason = Eligibility(*primary, consent, now); reason != Ineligible::kNone) {
     Stop(ElectionEnded::How::kOvertaken, view, steps);
     if (reason != last_ineligible_) steps.push_back(ReportIneligible{reason});
     last_ineligible_ = reason;
@@ -232,28 +215,12 @@ std::vector<ElectionStep> FailoverCoordinator::Advance(const ClusterView& view, 
   return steps;
 }
 
-std::vector<ElectionStep> FailoverCoordinator::StandForOwnPlace(const ClusterView& view,
-                                                                bool anyway, Epoch current_epoch,
-                                                                const ShardServed& served,
-                                                                Instant now) {
-  std::vector<ElectionStep> steps;
-  const auto* resting = std::get_if<Resting>(&state_);
-  const bool ready =
-      resting != nullptr ? now >= resting->until : std::holds_alternative<Idle>(state_);
-  if (!ready || !own_.synced) return steps;
-  Stand(view, view.self(), ElectionStarted::Cause::kOwnPlace, current_epoch, now, served, steps);
-  std::get<Campaigning>(state_).anyway = anyway;
-  return steps;
-}
-
 void FailoverCoordinator::Stand(const ClusterView& view, const NodeView& primary,
                                 ElectionStarted::Cause cause, Epoch current_epoch, Instant now,
                                 const ShardServed& served, std::vector<ElectionStep>& steps) {
   const ShardId& shard = view.self().shard;
-  const Epoch known = std::max(current_epoch, ledger_.LastEpoch(shard));
-  const bool own_place = cause == ElectionStarted::Cause::kOwnPlace;
-  const uint64_t spread =
-      own_place ? IndexAmongPrimaries(view) : IndexAmongFailedShards(view, shard);
+  const Epoch known = std::max(current_epoch, ledger_->LastEpoch(shard));
+  const uint64_t spread = IndexAmongFailedShards(view, shard);
   Epoch epoch{known.value + 1 + spread};
   // Slow disks make slow votes: a round that was too short is not repeated at the same length.
   const absl::Duration round =
@@ -275,8 +242,6 @@ void FailoverCoordinator::Stand(const ClusterView& view, const NodeView& primary
   campaign.started_at = now;
   campaign.ends_at = now + round;
   campaign.agreed = start.request.agreed;
-  campaign.anyway = commanded && consent_->anyway;
-  campaign.old_data = !own_place && DataIsOld(primary.id, now);
   state_ = std::move(campaign);
   if (view.IsVoter(view.self().id)) {
     start.own_vote = VoteForSelf(view, start.request, served, now);
@@ -295,14 +260,14 @@ VoteRefusal FailoverCoordinator::VoteForSelf(const ClusterView& view,
     round.refusals.emplace(self, retry_after);
     return reason;
   };
-  if (MustHearVoters()) return refuse(VoteRefusal::kAbstaining, options_->RankUnit());
+  if (Abstaining()) return refuse(VoteRefusal::kAbstaining, options_->RankUnit());
   const absl::Duration serves = served.Longest(request.primary_consents);
   if (serves > absl::ZeroDuration()) return refuse(VoteRefusal::kPrimaryAnswers, serves);
-  if (auto wait = ledger_.BlockedFor(view.self().shard, self, now)) {
+  if (auto wait = ledger_->BlockedFor(view.self().shard, self, now)) {
     return refuse(VoteRefusal::kRoundOpen, *wait);
   }
   Vote(view.self().shard, request, self, now);
-  round.votes.emplace(self, Campaigning::Vote{sets_->own(), CopiesToTell(view.self().shard)});
+  round.votes.emplace(self, sets_->own());
   return VoteRefusal::kNone;
 }
 
@@ -310,8 +275,7 @@ bool FailoverCoordinator::OnAck(const NodeId& voter, uint64_t counts, const Fail
                                 Instant now) {
   auto* round = std::get_if<Campaigning>(&state_);
   if (round == nullptr || round->epoch != ack.epoch || now >= round->ends_at) return false;
-  round->most_voters = std::max(round->most_voters, ack.voters);
-  return round->votes.emplace(voter, Campaigning::Vote{counts, ack.copies}).second;
+  return round->votes.emplace(voter, counts).second;
 }
 
 void FailoverCoordinator::OnCounts(const NodeId& voter, uint64_t counts) {
@@ -319,12 +283,12 @@ void FailoverCoordinator::OnCounts(const NodeId& voter, uint64_t counts) {
   if (round == nullptr || !sets_->Knows(counts)) return;
   const auto vote = round->votes.find(voter);
   if (vote == round->votes.end()) return;
-  // With fewer voters there are smaller majorities. What voters told of sets of copies before they
-  // knew that does not count for these.
-  if (sets_->CountOf(counts) < sets_->CountOf(vote->second.counts)) {
+  // With fewer voters there are smaller majorities. A vote from before the voter knew that does
+  // not count for these.
+  if (sets_->CountOf(counts) < sets_->CountOf(vote->second)) {
     round->votes.erase(vote);
   } else {
-    vote->second.counts = counts;
+    vote->second = counts;
   }
 }
 
@@ -333,54 +297,6 @@ bool FailoverCoordinator::OnRefusal(const NodeId& voter, const FailoverAuthRefus
   auto* round = std::get_if<Campaigning>(&state_);
   if (round == nullptr || round->epoch != refusal.epoch || now >= round->ends_at) return false;
   return round->refusals.emplace(voter, refusal.retry_after).second;
-}
-
-// Each write that a primary of this shard has called safe is on all copies of the latest set that a
-// majority holds, or of a later one.
-bool FailoverCoordinator::IsInSync(const NodeId& self, const Campaigning& round,
-                                   const std::vector<VoterSets::Answer>& votes) const {
-  const CopyId own{self, own_copy_};
-  std::vector<const CopySet*> tried;
-  for (const auto& [voter, vote] : round.votes) {
-    const CopySet& latest = vote.copies;
-    if (!latest.Admits(own) || (latest.open() && round.old_data)) continue;
-    const bool again = std::any_of(tried.begin(), tried.end(), [&latest](const CopySet* set) {
-      return CopySet::Compare(*set, latest) == 0;
-    });
-    if (again) continue;
-    tried.push_back(&latest);
-    const auto order = [&](const VoterSets::Answer& answer) {
-      return CopySet::Compare(round.votes.at(answer.voter).copies, latest);
-    };
-    std::vector<VoterSets::Answer> up_to;
-    for (const VoterSets::Answer& answer : votes) {
-      if (order(answer) <= 0) up_to.push_back(answer);
-    }
-    if (sets_->HasMajorityWith(up_to, [&](const auto& answer) { return order(answer) == 0; })) {
-      return true;
-    }
-  }
-  return false;
-}
-
-SafeWritesBefore FailoverCoordinator::Before(const Campaigning& round) {
-  SafeWritesBefore before{.tainted = round.anyway, .unclean = round.anyway};
-  for (const auto& [voter, vote] : round.votes) {
-    if (CopySet::Compare(vote.copies, before.in_sync) > 0) before.in_sync = vote.copies;
-    before.any = before.any || !vote.copies.open();
-    before.tainted = before.tainted || vote.copies.tainted;
-  }
-  return before;
-}
-
-// Which copies have all safe writes. A winner may soon be the only voter, and has no set of its own
-// yet. A primary that cannot win its own place has to know that it lacks writes.
-void FailoverCoordinator::LearnCopies(const NodeView& self, const Campaigning& round, bool won) {
-  for (const auto& [voter, vote] : round.votes) {
-    // A later set that only a few voters have accepted did not keep this copy from winning.
-    if (won && !vote.copies.Admits({self.id, own_copy_})) continue;
-    ledger_.Learn({self.shard, vote.copies.term, self.id, vote.copies});
-  }
 }
 
 void FailoverCoordinator::Count(const ClusterView& view, Instant now, Rng& rng,
@@ -396,54 +312,33 @@ void FailoverCoordinator::Count(const ClusterView& view, Instant now, Rng& rng,
   const bool broken_agreement = refused;
   for (const NodeId& voter : view.voters()) {
     if (const auto vote = round->votes.find(voter); vote != round->votes.end()) {
-      votes.push_back({voter, vote->second.counts, now});
+      votes.push_back({voter, vote->second, now});
     } else if (round->refusals.contains(voter)) {
       refused = true;
     } else if (view.Find(voter)->health != Health::kFail) {
       ++possible;
     }
   }
-  const int told = static_cast<int>(std::min<size_t>(round->most_voters, options_->max_nodes));
-  const int needed = std::max(view.Quorum(), told / 2 + 1);
+  const int needed = view.Quorum();
   const int counted = static_cast<int>(votes.size());
   const bool agreed = !round->agreed || round->votes.contains(round->primary);
-  const NodeId& self = view.self().id;
-  const bool majority = agreed && counted > told / 2 && sets_->MajoritySince(votes);
-  const bool in_sync = majority && (round->anyway || IsInSync(self, *round, votes));
-  if (now < round->ends_at && in_sync) {
-    if (!round->anyway) LearnCopies(view.self(), *round, /*won=*/true);
-    if (round->primary == self) {
-      steps.push_back(KeepPlace{round->epoch, counted, needed, Before(*round)});
-    } else {
-      steps.push_back(Promote{round->epoch, round->primary, counted, needed, round->started_at,
-                              Before(*round)});
-    }
+  if (now < round->ends_at && agreed && sets_->MajoritySince(votes)) {
+    steps.push_back(Promote{round->epoch, round->primary, counted, needed, round->started_at});
     state_ = Idle{};
-    timeouts_ = out_of_sync_ = refused_ = 0;
+    timeouts_ = refused_ = 0;
     consent_.reset();
     return;
   }
   // Failed voters will hardly answer in this round. Without any refusal that is no reason to end
   // it early: nobody said when to try again.
-  const bool not_in_sync = majority && !in_sync;
-  if (not_in_sync && possible == 0 && round->primary == self) {
-    LearnCopies(view.self(), *round, /*won=*/false);
-  }
-  const bool hopeless = broken_agreement || (refused && counted + possible < needed) ||
-                        (not_in_sync && possible == 0);
+  const bool hopeless = broken_agreement || (refused && counted + possible < needed);
   if (now < round->ends_at && !hopeless) return;
-  steps.push_back(WithdrawElection{round->epoch,
-                                   not_in_sync ? ElectionEnded::How::kNotInSync
-                                   : hopeless  ? ElectionEnded::How::kRefused
-                                               : ElectionEnded::How::kTimeout,
-                                   counted, needed});
+  steps.push_back(WithdrawElection{
+      round->epoch, hopeless ? ElectionEnded::How::kRefused : ElectionEnded::How::kTimeout, counted,
+      needed});
   refused_ = hopeless ? std::min(refused_ + 1, 9) : 0;
   absl::Duration rest = RestFor(*round, rng);
-  if (not_in_sync) out_of_sync_ = std::min(out_of_sync_ + 1, 8);
-  if (out_of_sync_ > 0) {
-    // A copy that has all safe writes is to have its turn.
-    rest += options_->RoundLength() * 2 * out_of_sync_;
-  } else if (!hopeless) {
+  if (!hopeless) {
     ++timeouts_;
     // Too few voters can be reached from here. Those that can were bound to this round all the
     // time, and must not be bound to the next one before a sibling has had its turn.

@@ -1,6 +1,8 @@
 // The voter's side of FailoverCoordinator. The candidate's is candidate.cc.
 
 #include "clusterkit/failover_coordinator.h"
+#include "engine/gossip/vote_ledger.h"
+#include "engine/gossip/voter_admission.h"
 
 #include <algorithm>
 #include <utility>
@@ -25,109 +27,56 @@ FailoverCoordinator::FailoverCoordinator(const Options& options, const VoterSets
                                          std::optional<VoteLedgerState> ledger, Instant now)
     : options_(&options),
       sets_(&sets),
-      ledger_(OrNone(ledger), options.max_nodes, now + SurelyOver(kLongestRound)),
-      admission_(sets, OrNone(ledger).voter) {}
+      ledger_(std::make_unique<VoteLedger>(OrNone(ledger), options.max_nodes,
+                                           now + SurelyOver(kLongestRound))),
+      admission_(std::make_unique<VoterAdmission>(sets, OrNone(ledger).voter)) {}
+
+FailoverCoordinator::FailoverCoordinator(FailoverCoordinator&&) noexcept = default;
+FailoverCoordinator& FailoverCoordinator::operator=(FailoverCoordinator&&) noexcept = default;
+FailoverCoordinator::~FailoverCoordinator() = default;
+
+void FailoverCoordinator::OnPromoted(const Promotion& promotion) {
+  admission_->OnPromoted(promotion);
+}
+bool FailoverCoordinator::SupportsOwnLease() const { return admission_->SupportsOwnLease(); }
+bool FailoverCoordinator::InheritsVote() const { return admission_->inherits(); }
+std::vector<NodeId> FailoverCoordinator::FormerVoters() const { return admission_->FormerVoters(); }
+bool FailoverCoordinator::RoundOpen(const ShardId& shard, Instant now) const {
+  return ledger_->RoundOpen(shard, now);
+}
+bool FailoverCoordinator::Abstaining() const { return admission_->Abstains(); }
 
 bool FailoverCoordinator::OnView(const ClusterView& view, Epoch current_epoch, Instant now) {
-  for (const VoteRecord& vote : ledger_.OpenRounds(now)) {
+  for (const VoteRecord& vote : ledger_->OpenRounds(now)) {
     const NodeView* node = view.Find(vote.candidate);
     const bool won = node != nullptr && node->role == Role::kPrimary && node->shard == vote.shard &&
                      node->config_epoch >= vote.epoch;
-    if (won) ledger_.EndRound(vote.shard, vote.epoch, vote.candidate);
+    if (won) ledger_->EndRound(vote.shard, vote.epoch, vote.candidate);
   }
   absl::erase_if(freshness_refusals_, [&](const auto& entry) {
     if (now < entry.second.kept_until) return false;
     const NodeView* primary = view.Find(entry.second.primary);
     return primary == nullptr || primary->health != Health::kFail;
   });
-  const std::optional<Epoch> floor = admission_.OnView(view, SetsMatter(view), current_epoch, now);
-  if (floor) ledger_.RaiseFloor(*floor);
+  const std::optional<Epoch> floor = admission_->OnView(view, current_epoch, now);
+  if (floor) ledger_->RaiseFloor(*floor);
   return floor.has_value();
-}
-
-// A successor becomes a voter in the place of the primary before it. Model: seat.pml.
-void FailoverCoordinator::OnVoters(const ClusterView& view, const std::vector<Voter>& before) {
-  for (const NodeId& id : view.voters()) {
-    const NodeView& node = *view.Find(id);
-    ledger_.EndDoubt(node.shard, id, node.term);
-    const auto is_predecessor = [&](const Voter& voter) {
-      const NodeView* other = view.Find(voter.id);
-      return other != nullptr && voter.id != id && other->shard == node.shard;
-    };
-    const bool known = std::binary_search(before.begin(), before.end(), Voter{id, node.voter_turn});
-    if (id == view.self().id || node.role != Role::kPrimary || known) continue;
-    if (std::any_of(before.begin(), before.end(), is_predecessor)) {
-      ledger_.Doubt(node.shard, id, node.term);
-    }
-  }
-}
-
-// While any voter has safe writes, or had some, sets of copies are not to be lost.
-bool FailoverCoordinator::SetsMatter(const ClusterView& view) {
-  if (std::exchange(judged_view_, view.voters_version()) != view.voters_version()) {
-    voter_has_safe_writes_ =
-        std::any_of(view.voters().begin(), view.voters().end(),
-                    [&](const NodeId& voter) { return view.Find(voter)->safe_writes; });
-  }
-  return options_->safe_writes || ledger_.HoldsCopies() || voter_has_safe_writes_;
 }
 
 bool FailoverCoordinator::OnVoterAnswered(const ClusterView& view, const Header& voter,
                                           const Heartbeat& pong, Instant sent,
                                           Epoch current_epoch) {
-  heard_up_to_.erase(voter.sender);
-  if (!voter.taking_over) {
-    ledger_.OnCandidateSpoke(voter.shard, voter.sender, voter.term, sent);
-  }
-  if (MustHearVoters()) {
-    for (const VoteRecord& told : pong.copies) ledger_.Learn(told);
-    // The operator may have spoken before there was a set to mark.
-    if (Abstaining() && admission_.memory().gave_up) ledger_.TaintCopies();
-    if (pong.more_copies && !pong.copies.empty()) {
-      heard_up_to_[voter.sender] = pong.copies.back().shard;
-      return false;
-    }
-  }
-  const bool had_to_hear = admission_.MustHear();
   const bool confirms = !pong.withholds_lease;
   const std::optional<Epoch> floor =
-      admission_.OnAnswer(view, voter, confirms, sent, current_epoch);
-  if (floor) ledger_.RaiseFloor(*floor);
-  return floor.has_value() || (had_to_hear && !admission_.MustHear());
-}
-
-std::optional<ShardId> FailoverCoordinator::HeardUpTo(const NodeId& voter) const {
-  const auto heard = heard_up_to_.find(voter);
-  if (heard == heard_up_to_.end()) return std::nullopt;
-  return heard->second;
+      admission_->OnAnswer(view, voter, confirms, sent, current_epoch);
+  if (floor) ledger_->RaiseFloor(*floor);
+  return floor.has_value();
 }
 
 VoteLedgerState FailoverCoordinator::state() const {
-  VoteLedgerState state = ledger_.state();
-  state.voter = admission_.memory();
+  VoteLedgerState state = ledger_->state();
+  state.voter = admission_->memory();
   return state;
-}
-
-bool FailoverCoordinator::GiveUpLearning() {
-  if (!admission_.GiveUpLearning()) return false;
-  ledger_.TaintCopies();
-  return true;
-}
-
-CopySet FailoverCoordinator::CopiesToTell(const ShardId& shard) const {
-  CopySet copies = ledger_.CopiesOf(shard);
-  const bool unknown = copies.term.value == 0;
-  copies.tainted = copies.tainted || (unknown && admission_.memory().gave_up);
-  return copies;
-}
-
-VoteLedger::Acceptance FailoverCoordinator::ConsiderCopies(const ClusterView& view,
-                                                           const ShardId& shard,
-                                                           const NodeId& primary,
-                                                           const CopySet& set) {
-  if (!view.IsVoter(view.self().id)) return {CopiesRefusal::kNotVoter};
-  if (MustHearVoters()) return {CopiesRefusal::kAbstaining};
-  return ledger_.Accept(shard, primary, set);
 }
 
 VoteRefusal FailoverCoordinator::CheckClaim(const ClusterView& view,
@@ -153,11 +102,8 @@ VoteRefusal FailoverCoordinator::CheckClaim(const ClusterView& view,
 
 bool FailoverCoordinator::KnowsFresherSibling(const ClusterView& view, const Header& candidate,
                                               const FailoverAuthRequest& request) const {
-  // Of a copy without all safe writes it does not matter how fresh it is.
-  const CopySet& copies = ledger_.CopiesOf(candidate.shard);
   for (const auto& [id, sibling] : siblings_) {
     if (id == candidate.sender || sibling.final_for != request.primary) continue;
-    if (!copies.AdmitsCopyAt(id)) continue;
     if (!sibling.progress.synced) continue;
     const NodeView* node = view.Find(id);
     if (node == nullptr || node->role != Role::kReplica || node->shard != candidate.shard) continue;
@@ -169,10 +115,10 @@ bool FailoverCoordinator::KnowsFresherSibling(const ClusterView& view, const Hea
 
 void FailoverCoordinator::Vote(const ShardId& shard, const FailoverAuthRequest& request,
                                const NodeId& candidate, Instant now) {
-  ledger_.Grant(shard, request.epoch, candidate,
-                now + options_->VoteLength(request.round, request.primary_consents));
+  ledger_->Grant(shard, request.epoch, candidate,
+                 now + options_->VoteLength(request.round, request.primary_consents));
   // Epochs of this library's elections differ from shard to shard. Those of Redis may not.
-  if (options_->OneVoteForAllShards()) ledger_.RaiseFloor(request.epoch);
+  if (options_->OneVoteForAllShards()) ledger_->RaiseFloor(request.epoch);
 }
 
 VoteDecision FailoverCoordinator::ConsiderVote(const ClusterView& view, const Header& candidate,
@@ -181,14 +127,11 @@ VoteDecision FailoverCoordinator::ConsiderVote(const ClusterView& view, const He
   const ShardId& shard = candidate.shard;
   if (!view.IsVoter(view.self().id)) return {VoteRefusal::kNotVoter, {}, {}};
   if (request.round > kLongestRound) return {VoteRefusal::kRoundTooLong, {}, {}};
-  if (MustHearVoters()) return {VoteRefusal::kAbstaining, options_->RankUnit(), {}};
+  if (Abstaining()) return {VoteRefusal::kAbstaining, options_->RankUnit(), {}};
 
   const NodeView* node = view.Find(candidate.sender);
-  const bool own_place = request.primary == candidate.sender;
-  const bool may_stand =
-      node != nullptr && node->shard == shard &&
-      (own_place ? node->role == Role::kPrimary
-                 : node->role == Role::kReplica && node->primary == request.primary);
+  const bool may_stand = node != nullptr && node->shard == shard && node->role == Role::kReplica &&
+                         node->primary == request.primary;
   if (!may_stand) return {VoteRefusal::kUnknownCandidate, {}, {}};
   const NodeView* primary = view.Find(request.primary);
   // A voter that joined after the primary died may never have heard of which shard it was.
@@ -202,18 +145,16 @@ VoteDecision FailoverCoordinator::ConsiderVote(const ClusterView& view, const He
   }
   const absl::Duration serves = served.Longest(consents);
   if (serves > absl::ZeroDuration()) return {VoteRefusal::kPrimaryAnswers, serves, {}};
-  if (request.epoch <= ledger_.LastEpoch(shard)) return {VoteRefusal::kOldEpoch, {}, {}};
+  if (request.epoch <= ledger_->LastEpoch(shard)) return {VoteRefusal::kOldEpoch, {}, {}};
   std::optional<NodeId> newer_owner;
   if (VoteRefusal refusal = CheckClaim(view, request, newer_owner); refusal != VoteRefusal::kNone) {
     return {refusal, {}, newer_owner};
   }
-  if (auto wait = ledger_.BlockedFor(shard, candidate.sender, now)) {
+  if (auto wait = ledger_->BlockedFor(shard, candidate.sender, now)) {
     return {VoteRefusal::kRoundOpen, *wait, {}};
   }
   if (!candidate.progress.synced) return {VoteRefusal::kNeverSynced, {}, {}};
-  // A primary that has restarted may lack its last records, which were not safe yet. Its replicas
-  // may have these records, but no replica stands against a primary that lives.
-  if (!own_place && KnowsFresherSibling(view, candidate, request)) {
+  if (KnowsFresherSibling(view, candidate, request)) {
     // Freshness is a preference: it must not block a shard for ever.
     auto [it, added] =
         freshness_refusals_.try_emplace(shard, FreshnessRefusal{request.primary, now});
@@ -231,7 +172,7 @@ VoteDecision FailoverCoordinator::ConsiderVote(const ClusterView& view, const He
 
 void FailoverCoordinator::OnWithdraw(const NodeId& candidate,
                                      const FailoverAuthWithdraw& withdraw) {
-  ledger_.OnLost(withdraw.shard, withdraw.epoch, candidate);
+  ledger_->EndRound(withdraw.shard, withdraw.epoch, candidate);
 }
 
 }  // namespace clusterkit

@@ -111,13 +111,9 @@ void LeaseQuorum::OnVotedForSuccessor(const NodeId& successor, Instant until) {
   gave_way_ = GaveWay{successor, until};
 }
 
-// A failed successor may have accepted safe writes and still hold them. Other voters, if any, know
-// what to wait for. A lone voter waits until the successor is back or forgotten.
 bool LeaseQuorum::MayBeReplaced(const ClusterView& view) const {
   const NodeView* successor = view.Find(gave_way_->to);
-  if (successor == nullptr) return false;
-  const bool lone = view.voters().size() == 1;
-  return successor->health != Health::kFail || (lone && options_->safe_writes);
+  return successor != nullptr && successor->health != Health::kFail;
 }
 
 bool LeaseQuorum::MadeAnotherSuccessor(const ClusterView& view, const NodeId& candidate) const {

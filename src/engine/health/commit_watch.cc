@@ -19,7 +19,7 @@ void CommitWatch::OnElected(Instant now) {
   elected_ = now;
   clock_.Tick(now);
   contacts_.clear();
-  disk_lag_ = unleased_ = refused_ = absl::ZeroDuration();
+  disk_lag_ = absl::ZeroDuration();
 }
 
 void CommitWatch::OnHeard(const NodeId& replica, Instant when) {
@@ -47,28 +47,6 @@ void CommitWatch::Judge(const Situation& situation) {
   }
   JudgeDisk(situation, passed);
   if (!trouble_) JudgeLinks(situation, passed);
-  if (!trouble_) JudgeLease(situation, passed);
-}
-
-void CommitWatch::JudgeLease(const Situation& situation, absl::Duration passed) {
-  unleased_ = situation.leased ? absl::ZeroDuration() : unleased_ + passed;
-  refused_ = LacksLease() && situation.voters_there ? refused_ + passed : absl::ZeroDuration();
-  const absl::Duration timeout = situation.node_timeout;
-  const absl::Duration wait = AfterAttempts(attempts_, kTimeoutsWithoutLease * timeout);
-  if (refused_ < wait) return;
-  std::vector<NodeId> successors;
-  for (const Replica& replica : situation.replicas) {
-    // A node that cannot dial also suspects replicas that the voters reach.
-    const bool alive =
-        replica.health == Health::kOnline || situation.now - LastHeard(replica.id) < timeout ||
-        (replica.health == Health::kPfail && refused_ >= kTimesWaitForSuspects * wait);
-    if (replica.may_succeed && alive) successors.push_back(replica.id);
-  }
-  if (successors.empty()) return;
-  ++attempts_;
-  refused_ = absl::ZeroDuration();
-  trouble_ = {Trouble::Kind::kNoLease, std::move(successors),
-              situation.now + kTimeoutsOfStepDown * timeout};
 }
 
 void CommitWatch::JudgeDisk(const Situation& situation, absl::Duration passed) {

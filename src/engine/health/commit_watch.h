@@ -16,9 +16,8 @@
 namespace clusterkit::health {
 
 // A primary steps down only on evidence that another copy would do better: a replica has synced
-// what the disk here has not, a replica is alive and does not get through to this node, or the
-// voters are there and give it no lease. So disks that are all slow, or nodes that the voters have
-// declared failed, cause no election.
+// what the disk here has not, or a replica is alive and does not get through to this node. So disks
+// that are all slow, or nodes that the voters have declared failed, cause no election.
 //
 // Thread-compatible.
 class CommitWatch {
@@ -40,11 +39,9 @@ class CommitWatch {
     bool throttled = false;  // See StateMachine::Throttled().
     bool leased = false;     // A majority of the voters answers this node.
     Instant now;
-    // This node hears a majority of them, directly or through another voter. See LacksLease().
-    bool voters_there = false;
   };
   struct Trouble {
-    enum class Kind : uint8_t { kDiskHangs, kCutOff, kNoLease } kind = Kind::kDiskHangs;
+    enum class Kind : uint8_t { kDiskHangs, kCutOff } kind = Kind::kDiskHangs;
     std::vector<NodeId> successors;
     Instant until;        // Unless the disk hangs, this node tries to lead again then.
     uint64_t synced = 0;  // Of kDiskHangs: it tries again when the disk gets beyond this offset.
@@ -61,8 +58,6 @@ class CommitWatch {
   // Whether the replica has been silent for so long that Judge() needs all fields of it.
   bool Misses(const NodeId& replica, absl::Duration node_timeout, Instant now) const;
 
-  // Whether Judge() needs Situation::voters_there.
-  bool LacksLease() const { return unleased_ > absl::ZeroDuration(); }
   // Call it at each tick of a primary that was elected, or has trouble.
   void Judge(const Situation& situation);
   const std::optional<Trouble>& trouble() const { return trouble_; }
@@ -76,15 +71,13 @@ class CommitWatch {
   Instant LastHeard(const NodeId& replica) const;
   void JudgeDisk(const Situation& situation, absl::Duration passed);
   void JudgeLinks(const Situation& situation, absl::Duration passed);
-  void JudgeLease(const Situation& situation, absl::Duration passed);
 
   Instant elected_;
   RunningClock clock_{elected_};
   std::map<NodeId, Contact> contacts_;
   uint64_t synced_ = 0;
   absl::Duration disk_lag_;  // For so long a replica has been ahead of a disk that stood still.
-  absl::Duration unleased_, refused_;  // For so long no lease, and none although voters are there.
-  int attempts_ = 0;                   // To step down for a time, since the last commit.
+  int attempts_ = 0;         // To step down for a time, since the last commit.
   std::optional<Trouble> trouble_;
 };
 

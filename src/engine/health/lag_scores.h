@@ -44,7 +44,7 @@ class LagScores {
  public:
   // `options` outlives this. `slow_after`: see PlacementOptions.
   LagScores(const Options& options, absl::Duration slow_after)
-      : options_(options), configured_(slow_after) {}
+      : options_(options), slow_after_(slow_after) {}
 
   // --- Inputs ------------------------------------------------------------------------------------
 
@@ -53,10 +53,6 @@ class LagScores {
   // Returns the nodes whose probation has begun, or has changed between slow and far.
   std::vector<record::SlowNode> OnProbations(const std::vector<record::SlowNode>& nodes,
                                              const NodeId& self);
-  // `older`: some member may run a release before 0.4.
-  void OnReleases(bool older) {
-    slow_after_ = older ? std::max(configured_, kSlowAfterOfOlderReleases) : configured_;
-  }
   void OnQueueMoved(Instant at) { overload_.OnQueueMoved(at); }
   // The same has happened at a primary that this process follows.
   void OnQueueMovedAt(const NodeId& primary, Instant now);
@@ -130,8 +126,7 @@ class LagScores {
   void UpdateLimits();
 
   const Options& options_;
-  const absl::Duration configured_;
-  absl::Duration slow_after_ = configured_;
+  const absl::Duration slow_after_;
   Overload overload_;
   bool overloaded_ = false, shown_by_queues_ = false, unsettled_ = false;
   absl::Duration jitter_;

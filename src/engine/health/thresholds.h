@@ -60,9 +60,6 @@ inline constexpr int kMarginsOfJitter = 2;
 inline constexpr int kTimesJitter = 4;
 // A copy with a backlog works in large batches, between which it seems to stand still.
 inline constexpr int kMarginsOfBacklog = 8;
-// Releases before 0.4 take a far node for a broken one, which would stop a rolling upgrade. Beside
-// them, `slow_after` is at least their default.
-inline constexpr absl::Duration kSlowAfterOfOlderReleases = absl::Milliseconds(100);
 
 // --- When a node is slow -------------------------------------------------------------------------
 
@@ -169,11 +166,6 @@ inline constexpr absl::Duration kLongestFillStep = absl::Minutes(1);
 
 // A replica's disk has been ahead for twice the longest stall timeout, so no controller has acted.
 inline constexpr double kTimeoutsOfHungDisk = 2.0 / 3;
-// The lease of a predecessor can keep a primary waiting for most of one node timeout.
-inline constexpr double kTimeoutsWithoutLease = 1.5;
-// Stepping down for a dead replica prolongs the outage. A primary waits this many times as long if
-// it suspects all of its replicas, so that the voters can fail those that are dead.
-inline constexpr int kTimesWaitForSuspects = 2;
 // The primary counts a replica as silent before FailureDetector does, which takes a whole timeout.
 inline constexpr double kTimeoutsOfSilentReplica = 0.5;
 // A pong on the bus shows that a silent replica is alive only if it is this much newer than the

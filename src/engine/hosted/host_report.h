@@ -1,4 +1,4 @@
-// What a process with many shards tells the controller of itself and of its replicas.
+// What a node of a service tells the controller of itself and of its replicas.
 
 #ifndef CLUSTERKIT_SRC_ENGINE_HOSTED_HOST_REPORT_H_
 #define CLUSTERKIT_SRC_ENGINE_HOSTED_HOST_REPORT_H_

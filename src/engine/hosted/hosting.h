@@ -1,6 +1,6 @@
 // What passes between a node and the replicas that its process hosts.
 //
-// A process with many shards is a member of the metadata without slots of its own. Each of its
+// A node of a service is a member of the metadata without slots of its own. Each of its
 // replicas is a member too, with one row, so the rules for rows, sets and leases hold for each
 // replica alone. A hosted replica has no vote, link or state file: the node's health is its health,
 // and the node's heartbeats carry its requests and its lease.

@@ -11,9 +11,9 @@
 #include "absl/functional/function_ref.h"
 #include "absl/status/statusor.h"
 #include "clusterkit/options.h"
-#include "clusterkit/placement.h"
 #include "clusterkit/random.h"
 #include "engine/health/condition.h"
+#include "engine/placement/plan.h"
 #include "engine/record/proposal.h"
 
 namespace clusterkit::record {

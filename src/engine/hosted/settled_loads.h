@@ -11,8 +11,8 @@
 
 #include "absl/container/btree_map.h"
 #include "absl/time/time.h"
-#include "clusterkit/placement.h"
 #include "clusterkit/time.h"
+#include "engine/placement/plan.h"
 
 namespace clusterkit::record {
 

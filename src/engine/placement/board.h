@@ -21,7 +21,7 @@
 #include <vector>
 
 #include "absl/status/status.h"
-#include "clusterkit/placement.h"
+#include "engine/placement/plan.h"
 
 namespace clusterkit::placement {
 

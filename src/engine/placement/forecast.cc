@@ -9,8 +9,8 @@
 
 #include "absl/container/btree_map.h"
 #include "absl/container/btree_set.h"
-#include "clusterkit/placement.h"
 #include "engine/placement/board.h"
+#include "engine/placement/plan.h"
 
 namespace clusterkit::placement {
 namespace {

@@ -1,4 +1,4 @@
-#include "clusterkit/placement.h"
+#include "engine/placement/plan.h"
 
 #include <algorithm>
 #include <cstdint>

@@ -82,10 +82,8 @@ absl::Status Consensus::OnNote(const Note& note, Instant now) {
     DropController(now, std::min(options_->RankUnit(), health::kTick));
   }
   if (note.role == Role::kCandidate) ConsiderVote(note, now);
-  // A pre-vote for an earlier round may be older than the present controller. An older release
-  // names no round, so its pre-votes count only when this node's last candidacy is long over.
-  const bool current =
-      note.answered_round != 0 ? note.answered_round == round_ : now >= round_ends_;
+  // A pre-vote for an earlier round may be older than the present controller.
+  const bool current = note.answered_round == round_;
   const bool supports =
       role_ == Role::kPreCandidate ? note.pre_vote && current : note.vote == state_.self;
   if (supports) supporters_.insert(note.from);

@@ -56,8 +56,8 @@ class Consensus {
     Stamp accepted, committed;
     // Whole versions, if the receiver seems to lack them. Only a controller sends a proposal.
     VersionPtr proposal, commit;
-    uint64_t round = 0;  // Of the sender's request for pre-votes. Zero: a release before 0.4.
-    uint64_t answered_round = 0;  // The receiver's round that `pre_vote` answers, or zero as above.
+    uint64_t round = 0;           // Of the sender's request for pre-votes.
+    uint64_t answered_round = 0;  // The receiver's round that `pre_vote` answers.
   };
 
   // `options` outlives this. `state` is durable.

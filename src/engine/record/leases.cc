@@ -36,7 +36,7 @@ Promises::Promises(const Consensus::State& state, const std::vector<Promise>& sa
     const Seat& seat = content.Find(row.primary)->seat;
     const Promise assumed{seat, row.shard, state.committed->stamp.number, state.accepted->stamp};
     Held held{assumed, until};
-    if (content.swaps_voters && content.IsHosted(seat.node)) {
+    if (content.short_promises && content.IsHosted(seat.node)) {
       held.long_until = Instant::InfinitePast();
       held.short_until = short_until;
     }
@@ -101,9 +101,9 @@ Grade Promises::Back(const Report& primary, const Version& durable, const Versio
   Held held{{primary.seat, RowLedBy(primary.seat, accepted)->shard, primary.told, durable.stamp},
             until,
             primary.confirms_reads()};
-  // After a restart this voter may assume that its promises were short. An older release would
-  // take any exclusive promise for a long one, and so gets none meanwhile.
-  const bool only_short = durable.content->swaps_voters || accepted.content->swaps_voters ||
+  // After a restart this voter may assume that its promises were short. A primary that
+  // would take an exclusive promise for a long one therefore gets none.
+  const bool only_short = durable.content->short_promises || accepted.content->short_promises ||
                           saved_as_short_ > durable.stamp;
   if (accepted.content->IsHosted(primary.seat.node) && (primary.short_leases || only_short)) {
     held.long_until = Instant::InfinitePast();
@@ -159,11 +159,11 @@ bool Promises::Upholds(const Fence& fence, Instant now,
 
 std::vector<Promise> Promises::ToSave(const Version& accepted, Instant now) const {
   const Content& content = *accepted.content;
-  if (content.swaps_voters) saved_as_short_ = accepted.stamp;
+  if (content.short_promises) saved_as_short_ = accepted.stamp;
   std::vector<Promise> promises;
   for (const auto& [seat, held] : held_) {
     const bool longer =
-        content.swaps_voters && now < held.long_until && content.IsHosted(seat.node);
+        content.short_promises && now < held.long_until && content.IsHosted(seat.node);
     if (longer || IsStale(held.promise, accepted)) promises.push_back(held.promise);
   }
   return promises;

@@ -41,8 +41,8 @@ inline absl::Duration ExclusivePart(absl::Duration lease) {
 class Promises {
  public:
   // A voter that starts does not know whom it has backed: it assumes that it has just backed each
-  // primary of its metadata, and each node in `saved`. A version with Content::swaps_voters implies
-  // only short promises to its hosted primaries, which are exclusive until `short_until`.
+  // primary of its metadata, and each node in `saved`. A version with Content::short_promises
+  // implies only short promises to its hosted primaries, which are exclusive until `short_until`.
   Promises(const Consensus::State& state, const std::vector<Promise>& saved, Instant until,
            Instant short_until = Instant::InfiniteFuture());
 

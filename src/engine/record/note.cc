@@ -18,7 +18,7 @@
 #include <utility>
 #include <vector>
 
-#include "clusterkit/placement.h"
+#include "engine/placement/plan.h"
 
 namespace clusterkit::record {
 namespace {
@@ -48,7 +48,7 @@ auto FieldsOf(Is<Merge> auto& x) { return std::tie(x.count, x.cluster, x.config_
 auto FieldsOf(Is<ConfigAnswer> auto& x) { return std::tie(x.id, x.version); }
 auto FieldsOf(Is<Member> auto& x) {
   return std::tie(x.seat, x.shard, x.bus, x.client, x.witness, x.last_command, x.refusal, x.leaving,
-                  x.filling, x.config_answer, x.follows);
+                  x.filling, x.config_answer, x.unused);
 }
 auto FieldsOf(Is<Export> auto& x) { return std::tie(x.to, x.slots); }
 auto FieldsOf(Is<Row> auto& x) {
@@ -65,7 +65,7 @@ auto FieldsOf(Is<Content> auto& x) {
   return std::tie(x.phase, x.round, x.generation, x.epoch, x.max_voters, x.members, x.rows,
                   x.departed, x.orphaned, x.voters_at, x.removed_at, x.most_copies, x.hosted,
                   x.copies, x.mark, x.sparse, x.paused, x.token_base, x.group, x.fences, x.config,
-                  x.slow, x.swaps_voters, x.founded_at, x.renewed_above, x.merge);
+                  x.slow, x.short_promises, x.founded_at, x.renewed_above, x.merge);
 }
 auto FieldsOf(Is<VoterSwap> auto& x) { return std::tie(x.outgoing, x.incoming); }
 auto FieldsOf(Is<Version> auto& x) {
@@ -135,7 +135,7 @@ auto FieldsOf(Is<Relayed> auto& x) { return std::tie(x.serial, x.report); }
 auto FieldsOf(Is<HeldSet> auto& x) { return std::tie(x.shard, x.set); }
 auto FieldsOf(Is<Seal> auto& x) {
   return std::tie(x.epoch, x.config_epoch, x.admitted, x.sets, x.process, x.copy, x.must_have,
-                  x.agreed);
+                  x.agreed, x.former_voters);
 }
 auto FieldsOf(Is<Seeking> auto& x) {
   return std::tie(x.proposer, x.proposer_bus, x.needs, x.copies, x.heritage, x.stance);

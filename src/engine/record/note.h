@@ -77,10 +77,11 @@ struct Seal {
   Epoch epoch, config_epoch;
   bool admitted = false;      // The node is a voter whose ledger can be trusted.
   std::vector<HeldSet> sets;  // From its ledger.
-  // A primary that was elected in its present process says for whom it waits.
+  // These four only keep their places in the format.
   uint64_t process = 0, copy = 0;
   std::vector<CopyId> must_have;
   CopySet agreed;
+  uint64_t former_voters = 0;  // How many voters there were when those sets were stored.
 };
 
 // What a node says that has seeds, and no cluster. See engine/seeds/founding.h.
@@ -149,7 +150,7 @@ struct Note {
   std::shared_ptr<const Bulletin> bulletin;
 
   std::vector<Relayed> relayed;  // From a voter to the controller.
-  // The sender knows VoterList::swap. Releases before 0.4 would drop that field.
+  // Always set. A peer that lacks it runs a release before 0.4, and is refused.
   bool knows_swaps = false;
 
   std::optional<uint64_t> clock;  // For tokens, of a founder or of a node of a group.
@@ -188,6 +189,10 @@ std::string Encode(const Probe& probe);
 bool IsProbe(std::string_view bytes);
 // Empty: the bytes are malformed, or of a later format, or a version in them is not sound.
 std::optional<Note> DecodeNote(std::string_view bytes);
+// For a peer whose note lacks Note::knows_swaps.
+inline constexpr char kPeerTooOld[] =
+    "a node with metadata needs peers of release 0.4.0 or later: upgrade the cluster to 0.4.0 "
+    "first, or stop all its nodes and start them with this release";
 std::optional<Saved> DecodeSaved(std::string_view bytes);
 std::optional<Probe> DecodeProbe(std::string_view bytes);
 

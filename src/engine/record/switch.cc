@@ -32,27 +32,10 @@ CopySet GreatestSet(const Row& row, const absl::btree_map<NodeId, Seal>& seals) 
   return greatest;
 }
 
-// No copy for which the primary waits can have been elected unknown to the nodes that take part.
-bool Vouches(const Seal& primary, const absl::btree_map<NodeId, Seal>& seals) {
-  const auto takes_part = [&](const CopyId& copy) { return seals.contains(copy.node); };
-  return primary.process != 0 && !primary.agreed.open() &&
-         std::ranges::all_of(primary.must_have, takes_part);
-}
-
 void ProveSet(Row& row, const absl::btree_map<NodeId, Seal>& seals, bool ledgers_suffice) {
   row.in_sync = GreatestSet(row, seals);
-  const auto primary = seals.find(row.primary);
-  bool proven = ledgers_suffice || (row.term.value == 0 && row.in_sync.open());
-  if (primary != seals.end() && primary->second.process != 0 && row.in_sync.term <= row.term) {
-    const Seal& seal = primary->second;
-    proven = proven || Vouches(seal, seals);
-    if (CopySet::Compare(seal.agreed, row.in_sync) > 0) row.in_sync = seal.agreed;
-    row.elected_process = seal.process;
-    row.elected_copy = seal.copy;
-  }
-  if (proven) return;
-  row.in_sync = UnprovenSet(std::max(row.term, row.in_sync.term));
-  row.elected_process = row.elected_copy = 0;
+  if (!ledgers_suffice && (row.term.value != 0 || !row.in_sync.open()))
+    row.in_sync = UnprovenSet(std::max(row.term, row.in_sync.term));
 }
 
 // A node that is left out may have won an election, or taken slots, that no other node has heard
@@ -66,9 +49,7 @@ void OutrankAbsent(Content& content) {
     const auto misses = [&](const Member& member) {
       return absent(member) && member.shard == row.shard;
     };
-    if (std::ranges::none_of(content.members, misses)) continue;
-    row.term = row.config_epoch;
-    row.elected_process = row.elected_copy = 0;
+    if (std::ranges::any_of(content.members, misses)) row.term = row.config_epoch;
   }
 }
 
@@ -127,8 +108,12 @@ Content InForce(Content first, const absl::btree_map<NodeId, Seal>& seals, size_
   first.most_copies =
       static_cast<uint64_t>(std::ranges::count(first.members, false, &Member::witness));
   size_t admitted = 0;
+  // Beside voters with sets, one without any may have lost them, or be new.
+  const bool has_sets =
+      std::ranges::any_of(seals, [](const auto& seal) { return !seal.second.sets.empty(); });
   for (const auto& [id, seal] : seals) {
-    admitted += seal.admitted ? 1 : 0;
+    admitted += seal.admitted && (!has_sets || !seal.sets.empty()) ? 1 : 0;
+    old_voters = std::max<size_t>(old_voters, seal.former_voters);
     first.epoch = std::max(first.epoch, seal.epoch);
   }
   // Half of the voters meet each majority.

@@ -1,4 +1,4 @@
-// The first content of metadata, from a cluster that has run by the rules of release 0.1.
+// The first content of metadata, from a cluster that has run by gossip.
 
 #ifndef CLUSTERKIT_SRC_ENGINE_RECORD_SWITCH_H_
 #define CLUSTERKIT_SRC_ENGINE_RECORD_SWITCH_H_
@@ -26,7 +26,7 @@ VersionPtr FirstVersion(const ClusterView& view, const Ballot& ballot,
 bool AgreesWithSelf(const Content& first, const ClusterView& view);
 
 // The content that comes into force. `seals` has the answers of all nodes that take part, and
-// `old_voters` is the number of voters before the switch, with those that are left out.
+// `old_voters` is the number of voters by gossip, with those that are left out.
 Content InForce(Content first, const absl::btree_map<NodeId, Seal>& seals, size_t old_voters);
 
 }  // namespace clusterkit::record

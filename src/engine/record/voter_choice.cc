@@ -94,7 +94,7 @@ size_t WantedLength(const Census& census, const VoterPolicy& policy) {
     return (std::clamp<size_t>(most, 1, policy.max_voters) - 1) | 1;
   };
   const size_t by_living = odd(census.living);
-  if (policy.swaps && by_living >= 3 && !NeedsZonesOfFailed(census, policy)) return by_living;
+  if (by_living >= 3 && !NeedsZonesOfFailed(census, policy)) return by_living;
   return std::max(by_living, odd(census.sitting.size()));
 }
 
@@ -147,8 +147,7 @@ std::optional<VoterList> NextVoters(const VoterList& voters, const std::vector<C
   }
   const size_t wanted = WantedLength(census, policy);
   const Contender* worst =
-      WorstVoter(census, controller,
-                 policy.swaps && voters.size() > wanted && NeedsZonesOfFailed(census, policy));
+      WorstVoter(census, controller, voters.size() > wanted && NeedsZonesOfFailed(census, policy));
   if (voters.size() > wanted && worst != nullptr) return voters.Without(worst->seat);
   if (census.spares.empty()) return std::nullopt;
 
@@ -168,10 +167,7 @@ std::optional<VoterList> NextVoters(const VoterList& voters, const std::vector<C
   // In a list that grows, the later voters can restore the spread.
   const Contender* successor = SuccessorOf(*worst, census, policy.failed_return && !grows);
   if (successor == nullptr) return std::nullopt;
-  if (policy.swaps) return voters.Swapping(worst->seat, successor->seat);
-  // A list of two would lose its majority for good with either disk.
-  if (!all_ready && voters.size() > 3) return voters.Without(worst->seat);
-  return voters.With(successor->seat);
+  return voters.Swapping(worst->seat, successor->seat);
 }
 
 }  // namespace clusterkit::record

@@ -24,7 +24,6 @@ struct Contender {
 
 struct VoterPolicy {
   size_t max_voters = 5;  // At least 1.
-  bool swaps = true;      // False while a member runs a release that knows no swaps.
   // If false, no zone keeps a seat. An orchestrator, for example, replaces workers in any zone.
   bool failed_return = true;
 };
@@ -42,9 +41,6 @@ struct VoterPolicy {
 // that, because a commit does not wait for a slow minority.
 //
 // Where failed members do not return, any successor will do, and their zones do not count.
-//
-// Without swaps, failures do not shorten the list. A living voter, and any voter of only three,
-// then goes after its successor has come.
 //
 // REQUIRES: `controller` is a voter.
 std::optional<VoterList> NextVoters(const VoterList& voters, const std::vector<Contender>& members,

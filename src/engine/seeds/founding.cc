@@ -10,28 +10,6 @@
 namespace clusterkit::record {
 namespace {
 
-using ShardFounders = std::vector<const Founder*>;  // The primary comes first.
-
-// Founders are dealt out like cards that were sorted by zone and host, so no shard gets a second
-// node of a zone before all have one.
-std::vector<ShardFounders> DealShards(const std::vector<Founder>& founders, int copies) {
-  ShardFounders holders;
-  for (const Founder& founder : founders) {
-    if (!founder.member.witness) holders.push_back(&founder);
-  }
-  if (holders.empty()) return {};
-  std::ranges::sort(holders, {}, [](const Founder* one) {
-    return std::tie(one->zone, one->member.bus, one->member.seat);
-  });
-  std::vector<ShardFounders> shards(
-      std::max<size_t>(1, holders.size() / static_cast<size_t>(copies)));
-  for (size_t i = 0; i < holders.size(); ++i) shards[i % shards.size()].push_back(holders[i]);
-  // The first nodes of all shards are in one zone, which must not have all primaries.
-  for (size_t i = 0; i < shards.size(); ++i)
-    std::swap(shards[i].front(), shards[i][i % shards[i].size()]);
-  return shards;
-}
-
 VoterList FirstVoters(const std::vector<Founder>& founders, const Options& options) {
   std::vector<Contender> contenders;
   contenders.reserve(founders.size());
@@ -50,10 +28,14 @@ VoterList FirstVoters(const std::vector<Founder>& founders, const Options& optio
 
 }  // namespace
 
-VersionPtr FoundingVersion(const std::vector<Founder>& founders, const Charter& charter, int copies,
+VersionPtr FoundingVersion(const std::vector<Founder>& founders, const Charter& charter,
                            const Options& options) {
-  const std::vector<ShardFounders> shards = DealShards(founders, copies);
-  if (shards.empty()) return nullptr;
+  std::vector<const Member*> holders;
+  for (const Founder& founder : founders) {
+    if (!founder.member.witness) holders.push_back(&founder.member);
+  }
+  if (holders.empty()) return nullptr;
+  std::ranges::sort(holders, {}, [](const Member* one) { return std::tie(one->bus, one->seat); });
   auto content = std::make_shared<Content>();
   content->phase = Content::Phase::kSealing;
   content->round = charter.ballot.round;
@@ -69,14 +51,11 @@ VersionPtr FoundingVersion(const std::vector<Founder>& founders, const Charter& 
     if (!member.witness) ++content->most_copies;
   }
   const auto first_slot = [&](size_t shard) {
-    return static_cast<uint16_t>(shard * kSlotCount / shards.size());
+    return static_cast<uint16_t>(shard * kSlotCount / holders.size());
   };
-  for (size_t i = 0; i < shards.size(); ++i) {
-    const Member& primary = shards[i].front()->member;
+  for (size_t i = 0; i < holders.size(); ++i) {
     const SlotId last{static_cast<uint16_t>(first_slot(i + 1) - 1)};
-    content->Find(primary.shard)->slots.Append({SlotId{first_slot(i)}, last});
-    for (size_t replica = 1; replica < shards[i].size(); ++replica)
-      content->Find(shards[i][replica]->member.seat.node)->follows = primary.seat.node;
+    content->Find(holders[i]->shard)->slots.Append({SlotId{first_slot(i)}, last});
   }
   return std::make_shared<const Version>(
       Version{charter.ballot.cluster, {1, 1}, FirstVoters(founders, options), std::move(content)});

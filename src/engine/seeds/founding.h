@@ -29,9 +29,8 @@ struct Charter {
 };
 
 // A version in Phase::kSealing, in which the founders share the slots, and as many vote as would
-// later. The first founder proposes it, and votes. Each shard is to have `copies` nodes. Null: all
-// founders are witnesses.
-VersionPtr FoundingVersion(const std::vector<Founder>& founders, const Charter& charter, int copies,
+// later. The first founder proposes it, and votes. Null: all founders are witnesses.
+VersionPtr FoundingVersion(const std::vector<Founder>& founders, const Charter& charter,
                            const Options& options);
 
 // The content that puts such a version in force.

@@ -115,7 +115,7 @@ bool SeedBook::OnAnswer(const Endpoint& bus, const NodeId& node,
   const bool same_cluster = theirs && own.cluster != 0 &&
                             (theirs->cluster == own.cluster ||
                              (own.founded_at != 0 && theirs->founded_at == own.founded_at));
-  // A node of an earlier release, or one without seeds, gives nothing to judge by.
+  // A node without seeds gives nothing to judge by.
   answer.trusted = !theirs || same_cluster;
   if (!answer.trusted) Judge(bus, own, answer, now);
   return answer.trusted;

@@ -15,10 +15,6 @@
 
 namespace clusterkit::record {
 
-// The key of a node's metadata that shows that it has seeds, and no place yet. It is public as
-// Service::kSeeking.
-inline constexpr char kSeekingKey[] = "seeking";
-
 // The seeds of a node, as far as they were looked up.
 struct Seeds {
   struct Seed {

@@ -12,29 +12,15 @@ void CopySets::OnNewRole() {
   copies_by_id_.clear();
   agreed_.reset();
   proposed_.reset();
-  outvoted_ = tainted_slots_ = false;
   before_ = {};
   begins_at_.reset();
 }
 
 void CopySets::OnElected(Epoch term, const SafeWritesBefore& before) {
-  // The voters may not have heard of tainted slots yet.
-  const bool untold = tainted_slots_;
   OnNewRole();
   term_ = term;
   before_ = before;
-  if (untold) OnTaintedSlots();
   last_version_ = 0;
-}
-
-void CopySets::OnAnswer(const NodeId& voter, uint64_t counts, const CopiesAnswer& answer) {
-  if (!proposed_ || answer.term != proposed_->term || answer.version != proposed_->version) return;
-  if (answer.refusal == CopiesRefusal::kNone) {
-    accepted_by_[voter] = counts;
-    return;
-  }
-  accepted_by_.erase(voter);
-  outvoted_ = outvoted_ || answer.refusal == CopiesRefusal::kVotedLater;
 }
 
 void CopySets::OnCommitted(const CopySet& set) {
@@ -83,15 +69,14 @@ void CopySets::JudgeLag(const Situation& situation, const CopyId& id, Copy& copy
   copy.left_behind = !IsOnline(id) || situation.now - copy.lag->since >= longest;
 }
 
-// This node itself holds no set if it had no vote when the others accepted the set.
 bool CopySets::HasSet(const Situation& situation) const {
   return before_.any || !situation.accepted.open() || (agreed_ && !agreed_->open());
 }
 
-// Safe writes begin when all voters have them switched on, for a voter without them does not learn
-// which sets there are when other voters are lost; and all nodes of the shard, for the copy of a
-// node without them cannot have safe writes. Once a shard has safe writes, only its own primary can
-// end that. A setting that one node lost in a restart must not make the writes of others fast.
+// Safe writes begin when all voters have them switched on, and all nodes of the shard, for the copy
+// of a node without them cannot have safe writes. Once a shard has safe writes, only its own
+// primary can end that. A setting that one node lost in a restart must not make the writes of
+// others fast.
 bool CopySets::AllHaveSafeWrites(const ClusterView& view) {
   const auto agrees = [&](const NodeView* node) {
     const bool asked = node->shard == view.self().shard || view.IsVoter(node->id);
@@ -176,15 +161,7 @@ std::vector<CopyId> CopySets::Wanted(const Situation& situation, Cause& cause) c
   return members;
 }
 
-// An operator, or the end of a shard, can put a guest and its host into one shard.
-size_t CopySets::CountDoubles(absl::FunctionRef<bool(const NodeId&)> counts) const {
-  return static_cast<size_t>(std::ranges::count_if(members_->replicas, [&](const auto& replica) {
-    return replica.shard == members_->self.shard && replica.process != replica.id &&
-           counts(replica.id) && counts(replica.process);
-  }));
-}
-
-void CopySets::Propose(std::vector<CopyId> members, Cause cause, Instant now) {
+void CopySets::Propose(std::vector<CopyId> members, Cause cause) {
   const bool tainted = before_.tainted && !members.empty();
   proposed_ = CopySet{*term_, ++last_version_, std::move(members), tainted};
   proposed_for_ = cause;
@@ -193,17 +170,11 @@ void CopySets::Propose(std::vector<CopyId> members, Cause cause, Instant now) {
       copy->second.proposed = true;
     }
   }
-  accepted_by_.clear();
   committed_ = false;
-  next_request_ = now;
 }
 
 bool CopySets::Commit(const Situation& situation) {
-  std::vector<VoterSets::Answer> answers;
-  for (const auto& [voter, counts] : accepted_by_) {
-    answers.push_back({voter, counts, situation.now});
-  }
-  if (!committed_ && !situation.voters.MajoritySince(answers)) return false;
+  if (!committed_) return false;
   // A copy that has missed the first set of a term may stand still, as that of a former primary
   // with a hung disk does. Writes wait for it only after it has come as far as that set.
   if (!agreed_ && situation.hosted) {
@@ -243,7 +214,6 @@ CopySets::Decision CopySets::Advance(const ClusterView& view, const Situation& s
     all_agree_.reset();
   }
   members_ = &viewed_;
-  absl::erase_if(accepted_by_, [&](const auto& answer) { return !view.IsVoter(answer.first); });
   if (!all_agree_ && options_->safe_writes && !HasSet(situation))
     all_agree_ = AllHaveSafeWrites(view);
   return Decide(situation, all_agree_.value_or(false));
@@ -269,10 +239,9 @@ CopySets::Decision CopySets::Decide(const Situation& situation, bool all_agree) 
     Publish(situation, State::kOff, std::nullopt, decision);
     return decision;
   }
-  // An operator has had this node go on without what lost voters knew, or the node has restarted
-  // and may move slots before its election.
+  // The node may have restarted, and move slots before its election.
   before_.tainted = before_.tainted || situation.accepted.tainted;
-  decision.stand = !term_ || outvoted_ || situation.voted > *term_;
+  decision.stand = !term_ || situation.term > *term_;
   if (!term_) {
     Publish(situation, Beginning(situation), std::nullopt, decision);
     return decision;
@@ -280,17 +249,13 @@ CopySets::Decision CopySets::Decide(const Situation& situation, bool all_agree) 
   Follow(situation);
   std::optional<Cause> news;
   if (proposed_ && Commit(situation)) news = proposed_for_;
-  if (agreed_ && (agreed_->tainted || agreed_->open())) tainted_slots_ = false;
 
   Cause cause = Cause::kCommand;
   std::vector<CopyId> members;
   if (!release) members = Wanted(situation, cause);
   const size_t least = static_cast<size_t>(members_->MinCopies(*options_));
-  const size_t doubles = CountDoubles(
-      [&](const NodeId& node) { return std::ranges::contains(members, node, &CopyId::node); });
   const auto spans = [&](const CopyId& id) { return SpansZones(situation, id); };
-  const bool enough =
-      release || (members.size() - doubles >= least && std::ranges::any_of(members, spans));
+  const bool enough = release || (members.size() >= least && std::ranges::any_of(members, spans));
   const CopySet* last = proposed_ ? &*proposed_ : agreed_ ? &*agreed_ : nullptr;
   // One that enters can wait for the set before; safe writes wait for one that is to leave.
   const bool urgent = last != nullptr && !std::includes(members.begin(), members.end(),
@@ -300,11 +265,7 @@ CopySets::Decision CopySets::Decide(const Situation& situation, bool all_agree) 
   if (newly_tainted) cause = Cause::kCommand;
   const bool waits = situation.replication.data_unverified && last == nullptr;
   if (enough && !waits && (other_members || newly_tainted) && (!proposed_ || urgent)) {
-    Propose(std::move(members), cause, situation.now);
-  }
-  if (proposed_ && situation.now >= next_request_) {
-    decision.propose = proposed_;
-    next_request_ = situation.now + options_->RankUnit();
+    Propose(std::move(members), cause);
   }
 
   // Those that are about to enter will do, too: a safe write can wait for them.
@@ -315,12 +276,6 @@ CopySets::Decision CopySets::Decide(const Situation& situation, bool all_agree) 
     ++following;
     spread = spread || spans(id);
   }
-  following -= CountDoubles([&](const NodeId& node) {
-    return node == members_->self.id || std::ranges::any_of(copies_by_id_, [&](const auto& entry) {
-             const auto& [id, other] = entry;
-             return id.node == node && !other.left_behind && Exists(situation, id);
-           });
-  });
   State state = following < least || !spread ? State::kTooFew : State::kReady;
   if (release) {
     state = State::kOff;

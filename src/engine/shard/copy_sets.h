@@ -15,21 +15,25 @@
 #include "clusterkit/cluster_view.h"
 #include "clusterkit/copy_set.h"
 #include "clusterkit/event.h"
-#include "clusterkit/failover_coordinator.h"
 #include "clusterkit/message.h"
 #include "clusterkit/options.h"
 #include "clusterkit/replication_status.h"
 #include "clusterkit/time.h"
 #include "clusterkit/types.h"
-#include "clusterkit/voter_sets.h"
 #include "engine/effects.h"
 #include "engine/shard/members.h"
 
 namespace clusterkit {
 
-// The voters decide which copies may be elected, and the primary acknowledges a safe write when all
-// of these have it. The primary proposes each change, and until a majority of the voters has
-// accepted the change, a safe write waits for the copies of both sets.
+// What the winner of an election knows of the safe writes of its shard.
+struct SafeWritesBefore {
+  bool any = false;      // There were some: the metadata has a set of copies.
+  bool tainted = false;  // Some may be lost; see CopySet.
+};
+
+// The metadata says which copies may be elected, and the primary acknowledges a safe write when all
+// of these have it. The primary proposes each change, and until the change is committed, a safe
+// write waits for the copies of both sets.
 //
 // A copy enters in this order: the host waits for the copy, too; the copy has everything up to that
 // moment; the primary proposes a set with it. A copy leaves when it keeps a safe write waiting.
@@ -37,7 +41,7 @@ namespace clusterkit {
 // A primary makes sets only in a term that it has won since its process began. What it proposed
 // before a restart it does not know any more.
 //
-// Thread-compatible. Models: copies.pml and copies_voters.pml in verification/.
+// Thread-compatible.
 class CopySets {
  public:
   explicit CopySets(const Options& options) : options_(&options) {}  // Outlives this.
@@ -48,30 +52,24 @@ class CopySets {
   void OnElected(Epoch term, const SafeWritesBefore& before);
   // This node has won one since it is a primary, and since its process began.
   bool elected() const { return term_.has_value(); }
-  // Slots that may lack safe writes come to this primary. With a record, the record says so.
-  void OnTaintedSlots() { before_.tainted = tainted_slots_ = true; }
-  // A voter has answered. `counts`: the digest of whom it counts among the voters.
-  void OnAnswer(const NodeId& voter, uint64_t counts, const CopiesAnswer& answer);
-  // With a record no voter answers: the record has this set now.
+  // The metadata has this set now.
   void OnCommitted(const CopySet& set);
-  // The set that waits for the voters, if any.
+  // The set that waits for its commit, if any.
   const std::optional<CopySet>& proposed() const { return proposed_; }
 
   struct Situation {
-    const VoterSets& voters;
     const ReplicationStatus& replication;  // As the host reported last.
-    Epoch voted;       // The greatest epoch in which this node itself voted for its shard.
-    CopySet accepted;  // The set of its shard that this node holds as a voter.
+    Epoch term;                            // The latest term of the shard.
+    CopySet accepted;                      // The set that the metadata has.
     // Whether that replica is to be left out as soon as enough others are in sync.
     absl::FunctionRef<bool(const NodeId&)> leaving;
     bool leads;  // It is a primary with slots, and has their data.
     Instant now;
-    bool hosted = false;  // The process has many shards.
+    bool hosted = false;  // The copy is a replica of a service.
     int min_zones = 1;    // See PlacementOptions.
   };
   struct Decision : Effects {
     bool stand = false;              // This node has to be elected to its own place.
-    std::optional<CopySet> propose;  // All voters are to be asked to accept this set.
     bool changed = false;            // copies() is another value.
   };
   // Call it when anything has changed, and from time to time.
@@ -111,9 +109,7 @@ class CopySets {
   bool SpansZones(const Situation& situation, const CopyId& id) const;
   // The members that the next set should have, and why they differ from those of the last one.
   std::vector<CopyId> Wanted(const Situation& situation, Cause& cause) const;
-  // How many of the nodes that `counts` accepts are guests of another such node.
-  size_t CountDoubles(absl::FunctionRef<bool(const NodeId&)> counts) const;
-  void Propose(std::vector<CopyId> members, Cause cause, Instant now);
+  void Propose(std::vector<CopyId> members, Cause cause);
   bool Commit(const Situation& situation);
   State Beginning(const Situation& situation);
   // `news`: what is worth an event.
@@ -124,17 +120,13 @@ class CopySets {
   const Options* options_;
   std::optional<Epoch> term_;  // Won since this process began, and since this node is a primary.
   SafeWritesBefore before_;
-  bool tainted_slots_ = false;  // Until a set is agreed that is tainted, or open.
   uint64_t own_copy_ = 0;
   uint64_t last_version_ = 0, last_number_ = 0;
   absl::btree_map<CopyId, Copy> copies_by_id_;  // Of others: those that a safe write waits for.
-  std::optional<CopySet> agreed_, proposed_;    // The second: while no majority has accepted it.
+  std::optional<CopySet> agreed_, proposed_;    // The second: until its commit.
   Cause proposed_for_ = Cause::kElected;
-  absl::btree_map<NodeId, uint64_t> accepted_by_;  // Voters, with whom they count.
-  bool committed_ = false;                         // The record has `proposed_`.
-  bool outvoted_ = false;                          // A voter has voted in a later election.
-  std::optional<Instant> begins_at_;               // Since then clients wait for the first set.
-  Instant next_request_ = Instant::InfinitePast();
+  bool committed_ = false;            // The record has `proposed_`.
+  std::optional<Instant> begins_at_;  // Since then clients wait for the first set.
   // How far the data here had come a while ago, and since.
   uint64_t offset_before_ = 0, offset_ = 0;
   Instant sampled_at_ = Instant::InfinitePast();

@@ -63,7 +63,6 @@ DataGuard::Situation DataGuard::Assess(const NodeTable& table, const ClusterView
   const bool missing = safe_writes == SafeWrites::kMissing;
   Situation found;
   if (missing) found.stage = Stage::kActive;
-  if (safe_writes == SafeWrites::kUnknown) found.stage = Stage::kWaiting;
   // A replica that has not spoken may hold the data. One that is gone, or stays silent for long,
   // does not count.
   const bool patient = now - *guarded_since_ < options_->ReportValidity();

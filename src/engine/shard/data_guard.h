@@ -43,8 +43,6 @@ class DataGuard {
   // An operator decides that this node serves what it has.
   absl::Status Overrule();
   bool overruled() const { return overruled_; }
-  // That decision gives safe writes up, and no in-sync set says so yet.
-  bool waives_safe_writes() const { return waives_safe_writes_; }
   // This node is a primary or a replica anew. What the host said was about its former slots.
   void OnNewRole() {
     successors_.reset();
@@ -59,8 +57,7 @@ class DataGuard {
 
   // Which copies have all safe writes the voters know.
   enum class SafeWrites : uint8_t {
-    kThere,    // The copy here does, or the shard has no safe writes.
-    kUnknown,  // This node has not heard yet.
+    kThere,  // The copy here does, or the shard has no safe writes.
     // Another one does. A primary without its data then does not go on by itself, even if nobody
     // else has more.
     kMissing,

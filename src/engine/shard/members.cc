@@ -4,7 +4,6 @@
 #include <cstdint>
 
 #include "absl/strings/numbers.h"
-#include "model/guest.h"
 
 namespace clusterkit {
 
@@ -21,8 +20,8 @@ Endpoint CopiesEndpoint(const NodeView& node) {
 
 ShardMembers ShardMembers::Of(const ClusterView& view) {
   const auto replica_of = [](const NodeView& node) {
-    return Replica{node.id,   ProcessOf(node), node.shard,       node.role,           node.primary,
-                   node.term, node.health,     node.no_failover, CopiesEndpoint(node)};
+    return Replica{node.id,   node.id,     node.shard,       node.role,           node.primary,
+                   node.term, node.health, node.no_failover, CopiesEndpoint(node)};
   };
   ShardMembers members;
   members.self = replica_of(view.self());

@@ -2,8 +2,6 @@
 
 #include <algorithm>
 
-#include "model/guest.h"
-
 namespace clusterkit {
 namespace {
 
@@ -57,7 +55,6 @@ void ReplicaMigration::Follow(const ClusterView& view, Instant now) {
 
 void ReplicaMigration::Count(const NodeView& node, bool adds) {
   if (node.role != Role::kReplica || !node.primary || node.health == Health::kFail) return;
-  if (IsGuest(node)) return;  // It only stands in until an ordinary replica comes.
   Replicas& replicas = replicas_[*node.primary];
   auto& good = replicas.good;
   replicas.left += adds ? 1 : -1;

@@ -2,9 +2,9 @@
 
 const QUIET =
     new Set(['SuspicionHeard', 'VoteCast', 'VoteDenied', 'NodeDetailsChanged', 'SlotTransferDue']);
-// A service keeps dialling its seeds, and with many shards its nodes have no role or slots.
+// A service keeps dialling its seeds, and its nodes have no role or slots.
 const QUIET_IN_A_SERVICE = new Set(['MeetFailed', 'VotingChanged']);
-const QUIET_WITH_MANY_SHARDS = new Set(['RoleChanged', 'SlotsRebound', 'ConfigEpochChanged']);
+const QUIET_WITH_DATA = new Set(['RoleChanged', 'SlotsRebound', 'ConfigEpochChanged']);
 // A group goes by tokens, and its findings say more than the state of the cluster.
 const QUIET_IN_A_GROUP = new Set(['ConfigEpochChanged', 'ClusterStateChanged']);
 // The core tells these of a group too, although it has neither roles nor data.
@@ -13,7 +13,7 @@ function isQuiet({kind}) {
   const service = state.last && state.last.service;
   return QUIET.has(kind) || (service && QUIET_IN_A_SERVICE.has(kind)) ||
       (service && service.group && QUIET_IN_A_GROUP.has(kind)) ||
-      (service && service.many_shards && QUIET_WITH_MANY_SHARDS.has(kind));
+      (service && !service.group && QUIET_WITH_DATA.has(kind));
 }
 function toneOf(event) {
   if (/ -> fail|FAIL|state fail|halted|refused|stalled|missing|no majority/i.test(event.text)) return 'bad';

@@ -11,10 +11,10 @@
 #include "absl/strings/ascii.h"
 #include "absl/strings/str_cat.h"
 #include "base/loopback.h"
-#include "base/overloaded.h"
 #include "base/status_macros.h"
 #include "clusterkit/describe.h"
 #include "engine/hosted/hosting.h"
+#include "node/internals.h"
 
 namespace clusterkit {
 namespace {
@@ -80,44 +80,20 @@ absl::Status CheckOrder(const BootstrapOrder& order) {
 }
 
 SeedJoining::SeedJoining(const SeedPorts& ports, const SeedOptions& seeds)
-    : ports_(ports), resolver_(ports_, seeds), began_(ports.now()) {
-  told_.expect = seeds.expect;
-  told_.copies = seeds.copies;
-}
+    : ports_(ports), resolver_(ports_, seeds), copies_(seeds.copies), began_(ports.now()) {}
 
 absl::Status SeedJoining::Start() {
   Options options = ports_.node.options();
-  if (!options.allow_record) {
-    return absl::FailedPreconditionError(
-        "a cluster with seeds needs metadata: set Options::allow_record, or name no seeds");
-  }
   if (options.voting == Voting::kWithSlots) {
     return absl::FailedPreconditionError(
         "each new node must vote, or the cluster would not survive the loss of a primary: start "
         "the node with Voting::kAlways or kWitness");
   }
-  options.min_copies = std::min(options.min_copies, told_.copies);
+  options.min_copies = std::min(options.min_copies, copies_);
   options.min_copies_rises = true;
-  const std::shared_ptr<const ClusterView> view = ports_.node.view();
-  founding_ = !KnowsCluster(*view);
-  told_.host = view->self().bus.host;
-  // The longest tag has to fit, too.
-  NodeDetails details = options.details;
-  details.metadata[kSeekingKey] =
-      SeedTag{told_.expect, told_.copies, 0, view->self().id, told_.host}.ToText();
-  if (const absl::Status room = details.Validate(); !room.ok()) {
-    return absl::InvalidArgumentError(
-        absl::StrCat("seeds need room for one more pair of metadata: ", room.message()));
-  }
-  CLUSTERKIT_RETURN_IF_ERROR(Configure(std::move(options)));
+  CLUSTERKIT_RETURN_IF_ERROR(ports_.node.Reconfigure(options));
   resolver_.Report();
   return absl::OkStatus();
-}
-
-absl::Status SeedJoining::Configure(Options options) {
-  options.details.metadata[kSeekingKey] = told_.ToText();
-  if (placed_) options.details.metadata.erase(kSeekingKey);
-  return ports_.node.Reconfigure(options);
 }
 
 void SeedJoining::OnEvent(const Event& event) {
@@ -129,49 +105,17 @@ void SeedJoining::OnEvent(const Event& event) {
 
 void SeedJoining::Tick() {
   const std::shared_ptr<const ClusterView> view = ports_.node.view();
-  const Instant now = ports_.now();
   resolver_.Tick(*view);
   WatchRemoval(*view);
-  if (view->record() == nullptr) ExplainSearch();
+  if (view->record() == nullptr) return ExplainSearch();
   if (placed_) return;
-  founding_ = !KnowsCluster(*view);
-  const bool admitted = !founding_ && (view->record() == nullptr || view->record()->member);
-  if (admitted && !admitted_at_) {
-    admitted_at_ = now;
-    const record::Content* content = ContentOf(*view);
-    const record::Member* member = content != nullptr ? content->Find(view->self().id) : nullptr;
-    if (member != nullptr) told_.follows = member->follows;
+  if (view->record()->member) {
+    placed_ = ports_.node.options().group || record::HasHostedShards(*view);
+  } else {
+    Explain(
+        "this node has found its cluster, and waits to be admitted: a majority of the voters must "
+        "run");
   }
-  told_.host = view->self().bus.host;
-  const bool patient = now - admitted_at_.value_or(began_) < kIntroductions;
-  SeedDecision decision = NextSeedStep({told_, patient}, *view);
-  // A cluster with many shards in a process places its members itself.
-  if (admitted && record::HasHostedShards(*view)) decision.step = HasItsPlace();
-  if (ports_.node.options().group && admitted)
-    decision.step = view->record() != nullptr ? SeedStep(HasItsPlace()) : WaitForOthers();
-  told_ = decision.tell;
-  placed_ = std::holds_alternative<HasItsPlace>(decision.step);
-  const Options& options = ports_.node.options();
-  const auto tag = options.details.metadata.find(kSeekingKey);
-  // The host may have set options of its own meanwhile.
-  if (placed_ || tag == options.details.metadata.end() || tag->second != told_.ToText()) {
-    if (const absl::Status set = Configure(options); !set.ok()) return ports_.say(set);
-  }
-  Carry(decision.step);
-}
-
-void SeedJoining::Carry(const SeedStep& step) {
-  Node& node = ports_.node;
-  const Instant now = ports_.now();
-  const Overloaded carry{[&](const WaitForOthers& wait) { Explain(wait.why); },
-                         [&](const TakeSlots& take) { node.AddSlots(take.slots).IgnoreError(); },
-                         [&](const FollowPrimary& follow) {
-                           if (now < next_command_) return;
-                           next_command_ = now + node.options().RoundLength();
-                           node.Replicate(follow.primary).IgnoreError();
-                         },
-                         [](const HasItsPlace&) {}};
-  std::visit(carry, step);
 }
 
 void SeedJoining::Explain(const std::string& why) {
@@ -183,8 +127,8 @@ void SeedJoining::ExplainSearch() {
   if (ports_.now() < next_explanation_) return;
   next_explanation_ = ports_.now() + absl::Milliseconds(500);
   std::string why;
-  ports_.node.UseSeedPort(
-      [&](record::SeedPort& port, Instant /*now*/) { why = port.WhyNoCluster(); });
+  NodeInternals::UseSeedPort(
+      ports_.node, [&](record::SeedPort& port, Instant /*now*/) { why = port.WhyNoCluster(); });
   // A healthy bootstrap passes through several of these reasons within moments.
   if (std::exchange(last_reason_, why) != why) return;
   if (!why.empty()) Explain(refusal_.empty() ? why : absl::StrCat(why, "; ", refusal_));

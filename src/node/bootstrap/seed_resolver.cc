@@ -1,4 +1,5 @@
 #include "node/bootstrap/seed_resolver.h"
+#include "node/internals.h"
 
 #include <algorithm>
 #include <utility>
@@ -25,12 +26,12 @@ SeedResolver::SeedResolver(const SeedPorts& ports, const SeedOptions& seeds)
 
 void SeedResolver::Report() {
   if (!std::exchange(changed_, false)) return;
-  ports_.node.UseSeedPort(
-      [this](record::SeedPort& port, Instant now) { port.OnSeeds(seeds_, now); });
+  NodeInternals::UseSeedPort(
+      ports_.node, [this](record::SeedPort& port, Instant now) { port.OnSeeds(seeds_, now); });
 }
 
 void SeedResolver::Tick(const ClusterView& view) {
-  ports_.node.UseSeedPort([this](record::SeedPort& port, Instant /*now*/) {
+  NodeInternals::UseSeedPort(ports_.node, [this](record::SeedPort& port, Instant /*now*/) {
     hurries_ = port.TakeLookupWish() || hurries_;
   });
   const bool searches = view.record() == nullptr || view.record()->failures_survived < 0;

@@ -16,8 +16,6 @@
 
 namespace clusterkit {
 
-using record::kSeekingKey;
-
 // See Service::Seeds.
 struct SeedOptions {
   static constexpr size_t kMaxSeeds = 64, kMaxAddresses = 64;

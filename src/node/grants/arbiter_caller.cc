@@ -9,6 +9,7 @@
 #include "base/guarded.h"
 #include "base/status_macros.h"
 #include "engine/seeds/seed_port.h"
+#include "node/internals.h"
 #include "os/thread.h"
 
 namespace clusterkit {
@@ -106,7 +107,7 @@ absl::Status ArbiterCaller::Start() {
 uint64_t ArbiterCaller::ConfigVersion(const ClusterView& view) {
   uint64_t version = 0;
   if (view.record() == nullptr) return version;
-  node_.UseSeedPort([&](record::SeedPort& port, Instant /*now*/) {
+  NodeInternals::UseSeedPort(node_, [&](record::SeedPort& port, Instant /*now*/) {
     version = port.ConfigAtArbiter(view.record()->cluster_id);
   });
   return version;
@@ -114,7 +115,8 @@ uint64_t ArbiterCaller::ConfigVersion(const ClusterView& view) {
 
 void ArbiterCaller::Advance() {
   std::optional<record::ArbiterCall> call;
-  node_.UseSeedPort([&](record::SeedPort& port, Instant now) { call = port.TakeArbiterCall(now); });
+  NodeInternals::UseSeedPort(
+      node_, [&](record::SeedPort& port, Instant now) { call = port.TakeArbiterCall(now); });
   if (!call) return;
   const auto answer = std::make_shared<record::ArbiterAnswer>();
   run_aside_(
@@ -123,8 +125,9 @@ void ArbiterCaller::Advance() {
       },
       [this, answer, alive = std::weak_ptr<bool>(alive_)] {
         if (alive.expired()) return;
-        node_.UseSeedPort(
-            [&](record::SeedPort& port, Instant now) { port.OnArbiterAnswer(*answer, now); });
+        NodeInternals::UseSeedPort(node_, [&](record::SeedPort& port, Instant now) {
+          port.OnArbiterAnswer(*answer, now);
+        });
       });
 }
 

@@ -11,6 +11,7 @@
 #include "engine/group/load_estimate.h"
 #include "model/member_tags.h"
 #include "model/slot_sets.h"
+#include "node/internals.h"
 
 namespace clusterkit {
 namespace {
@@ -63,7 +64,8 @@ absl::Status GroupMember::Start() {
   if (arbiter_) CLUSTERKIT_RETURN_IF_ERROR(arbiter_->Start());
   CLUSTERKIT_RETURN_IF_ERROR(seeds_.Start());
   if (arbiter_)
-    ports_.node.UseSeedPort([](record::SeedPort& port, Instant now) { port.UseArbiter(now); });
+    NodeInternals::UseSeedPort(ports_.node,
+                               [](record::SeedPort& port, Instant now) { port.UseArbiter(now); });
   state_.Join(partitions_, ports_.wake);
   return absl::OkStatus();
 }
@@ -90,8 +92,8 @@ void GroupMember::CheckPartitions(const ClusterView& view, Instant now) {
   if (partitions_.SlotsOf(partitions_.Within(own)) == own) whole_at_ = now;
   if (now - whole_at_ > report_.release_timeout + ports_.node.options().node_timeout) {
     Say(absl::FailedPreconditionError(
-        "this member is given slots that are no whole partitions, and nobody serves those. A "
-        "controller of release 0.3 knows no partitions: upgrade all members"));
+        "this member is given slots that are no whole partitions, and nobody serves those: give "
+        "all members the same number of partitions"));
   }
   if (view.self().slot_count > 0) return;
   for (const NodeView* owner : view.slot_owners()) {

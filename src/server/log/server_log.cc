@@ -9,8 +9,7 @@
 #include "base/strings.h"
 #include "clusterkit/describe.h"
 #include "clusterkit/service/report.h"
-#include "model/guest.h"
-#include "node/bootstrap/seeding.h"
+#include "engine/hosted/hosting.h"
 
 namespace clusterkit {
 namespace {
@@ -33,14 +32,16 @@ std::string AddressInLog(const NodeView& node) {
       Endpoint{node.client.host.empty() ? node.bus.host : node.client.host, node.client.port});
 }
 
+bool TookPartInBootstrap(const ClusterView& view) {
+  if (view.record()->hosting == nullptr) return false;
+  const record::Member* own = view.record()->hosting->version->content->Find(view.self().id);
+  return own != nullptr && own->seat.life == record::kFoundingLife;
+}
+
 }  // namespace
 
 void AddShardsToScene(const ServiceReport& report, const ClusterView& view, Scene& scene) {
   using placement::Copy;
-  const auto process_of = [&](const NodeId& id) {
-    const NodeView* node = view.Find(id);
-    return node != nullptr ? ProcessOf(*node) : id;
-  };
   // A far copy is outside its in-sync set on purpose.
   const auto is_behind = [&](const Copy& copy) {
     return copy.state == Copy::State::kBehind &&
@@ -54,7 +55,7 @@ void AddShardsToScene(const ServiceReport& report, const ClusterView& view, Scen
   for (const ServiceReport::Shard& shard : report.shards) {
     const placement::Shard& placed = shard.placed;
     if (placed.slots.Empty()) continue;
-    outline.primaries[placed.id] = process_of(placed.primary);
+    outline.primaries[placed.id] = placed.primary;
     outline.degraded += std::ranges::any_of(placed.copies, is_amiss) ? 1 : 0;
     outline.held += std::ranges::count(placed.copies, scene.self, &Copy::node);
   }
@@ -96,7 +97,7 @@ void ServerLog::Begin(Node& node, const Service* service, absl::Duration tick_in
   node_ = &node;
   service_ = service;
   member_ = node.group();
-  may_bootstrap_ = !KnowsCluster(*node.view());
+  may_bootstrap_ = node.view()->record() == nullptr;
   tick_interval_ = tick_interval;
   tick_due_ = ports_.now() + tick_interval;
   narrator_.OnStart();
@@ -233,7 +234,6 @@ Scene ServerLog::MakeScene(const ClusterView& view) const {
   Scene scene;
   scene.self = view.self().id;
   for (const auto& node : view.nodes()) {
-    if (IsGuest(*node)) continue;
     const auto zone = node->details.metadata.find(NodeDetails::kZone);
     scene.members[node->id] = {AddressInLog(*node),
                                zone != node->details.metadata.end() ? zone->second : "",
@@ -248,10 +248,7 @@ Scene ServerLog::MakeScene(const ClusterView& view) const {
     scene.outline.ready = ports_.is_ready(report);
   }
   const RecordStatus* record = view.record();
-  if (record == nullptr) {
-    scene.admitted = view.slots().AssignedCount() == kSlotCount;
-    return scene;
-  }
+  if (record == nullptr) return scene;
   scene.admitted = record->member;
   scene.bootstrapped = may_bootstrap_ && TookPartInBootstrap(view);
   scene.cluster_id = record->cluster_id;

@@ -8,8 +8,7 @@
 //   version 3           as version 2, of a copy that is in doubt about its recent slots
 //
 // The lowest version is written that says it all.
-// No copy has the number zero, so that zero marks the forms with a version. The two zeros after the
-// version make release 0.1 take the data for an unfinished snapshot, and not for another shard's.
+// No copy has the number zero, so that zero marks the forms with a version.
 
 #include "service/copy/bookmark.h"
 

@@ -4,6 +4,7 @@
 #include <cstddef>
 #include <utility>
 
+#include "base/byte_order.h"
 #include "base/check.h"
 
 namespace clusterkit {
@@ -14,7 +15,7 @@ constexpr size_t kBitmapBytes = kSlotCount / 8;
 uint8_t ByteAt(std::string_view text, size_t index) { return static_cast<uint8_t>(text[index]); }
 
 SlotId ListedAt(std::string_view list, size_t index) {
-  return SlotId{static_cast<uint16_t>(ByteAt(list, index) << 8 | ByteAt(list, index + 1))};
+  return SlotId{static_cast<uint16_t>(NumberOf<std::endian::big>(list.substr(index, 2)))};
 }
 
 void SetBit(std::string& bitmap, SlotId slot) {
@@ -23,8 +24,7 @@ void SetBit(std::string& bitmap, SlotId slot) {
 
 void AddToText(std::string& text, SlotId slot) {
   if (text.size() == kBitmapBytes) return SetBit(text, slot);
-  text.push_back(static_cast<char>(slot.value >> 8));
-  text.push_back(static_cast<char>(slot.value & 0xff));
+  AppendNumber<std::endian::big>(text, slot.value, 2);
   if (text.size() < kBitmapBytes) return;
   const std::string list = std::exchange(text, std::string(kBitmapBytes, 0));
   for (size_t at = 0; at < list.size(); at += 2) SetBit(text, ListedAt(list, at));

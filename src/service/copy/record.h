@@ -31,8 +31,6 @@ struct RequestKey {
   friend bool operator==(const RequestKey&, const RequestKey&) = default;
 };
 
-// What release 0.1 cannot read. So only clusters with a record, or with initial data, have other
-// forms than kPlain.
 struct RecordHeader {
   enum class Form : uint8_t {
     kPlain = 0,
@@ -45,7 +43,6 @@ struct RecordHeader {
   uint64_t time = 0;  // Of kTimed, kWake and kQuery.
   RequestKey request = {};
   // The leader's state machine has failed this change, and each follower is to try it at once.
-  // Needs version 2 of the stream.
   bool failed = false;
   friend bool operator==(const RecordHeader&, const RecordHeader&) = default;
 };
@@ -81,7 +78,7 @@ struct Record {
     kCopy = 4,     // A part of `slot`, which another shard is about to hand off to this one.
     kTake = 5,     // `slot` came from another shard.
     kDrop = 6,     // The data of `slot` is elsewhere.
-    kKeep = 7,     // `slot` was handed off to a shard that is lost, and stays.
+    kKeep = 7,     // `slot` was handed off, and stays after all.
     // The first record of a shard that has initial data, instead of kTerm. It names the backup.
     kLoadBegins = 8,
     kLoadSlot = 9,   // The first piece of `slot`.

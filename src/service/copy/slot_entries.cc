@@ -53,10 +53,9 @@ MachineCall ApplyToLedger(const RecordView& record, SlotLedger& ledger, CopyMach
   } else if (record.kind == Record::Kind::kTake) {
     const bool empty = in.Number() != 0;
     if (!in.rest().empty()) machine.Raise(in.Marks());
-    // A new shard begins with an empty slot, and serves it before there is a log to take it in.
-    // What clients wrote since then stays.
-    const bool began = !ledger.Find(record.slot) && !ledger.arriving().contains(record.slot);
-    if (ledger.Take(record.slot, number) && empty && !began) return {MachineCall::Kind::kReplace};
+    // A slot that this shard has never heard of is empty already.
+    const bool known = ledger.Find(record.slot) || ledger.arriving().contains(record.slot);
+    if (ledger.Take(record.slot, number) && empty && known) return {MachineCall::Kind::kReplace};
   } else if (number == 0) {
     if (ledger.Forget(record.slot)) return {MachineCall::Kind::kReplace};
   } else if (in.rest().empty() ? ledger.Drop(record.slot, number)

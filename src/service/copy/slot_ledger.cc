@@ -30,12 +30,6 @@ bool SlotLedger::Serves(SlotId slot) const {
   return !away_.Contains(slot) && (arriving_.empty() || !arriving_.contains(slot));
 }
 
-bool SlotLedger::HasOneOf(const SlotSet& slots) const {
-  SlotSet here = slots;
-  here.Remove(away_);
-  return !here.Empty();
-}
-
 void SlotLedger::Set(SlotId slot, const Entry& entry) {
   leaving_.erase(slot);
   handed_off_.erase(slot);

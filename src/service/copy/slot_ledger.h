@@ -60,8 +60,6 @@ class SlotLedger {
   // Slots that came from other shards, and are still here.
   const SlotSet& taken() const { return taken_; }
   const SlotSet& away() const { return away_; }  // Handed off, or gone.
-  // Whether one of these slots, all of which the cluster ascribes to this shard, is still here.
-  bool HasOneOf(const SlotSet& slots) const;
   const absl::btree_map<SlotId, Arrival>& arriving() const { return arriving_; }
 
   // --- Records -------------------------------------------------------------------------------

@@ -36,7 +36,7 @@ HostedShard::HostedShard(ServiceContext& process, SharedLinks& links, JointBatch
       machine_(std::move(machine)),
       port_(links, shard, [this](LinkId link, uint64_t round) { replica_.OnPong(link, round); }),
       context_(OptionsFor(process, shard), PortsFor(process, batches)),
-      replica_(context_, machine_.get(), &batches, &port_) {
+      replica_(context_, machine_.get(), batches, port_) {
   context_.JoinProcess(process);
   context_.LimitSnapshots(placement_.bytes_per_second / record::kMostMoves);
   report_.shard = shard;
@@ -54,7 +54,7 @@ Service::Ports HostedShard::PortsFor(ServiceContext& process, JointBatches& batc
   return ports;
 }
 
-absl::Status HostedShard::Start() { return replica_.Start(&node_, this, Endpoint()); }
+absl::Status HostedShard::Start() { return replica_.Start(&node_, this); }
 
 void HostedShard::OnView(std::shared_ptr<const ClusterView> view) {
   view_ = std::move(view);
@@ -150,14 +150,12 @@ std::optional<health::ProgressWatch::Obstacle> HostedShard::ReportWork(
                          now);
 }
 
-ShardControl::BusReport HostedShard::AskBus() const {
-  BusReport bus;
-  for (const NodeStatus& node : node_.Status().nodes) {
-    // The controller knows whether a replica may lead.
-    bus.contacts.push_back({record::ReplicaAt(node.view.id, shard_), /*synced=*/true, node.pong_age,
-                            node.failure_reports});
-  }
-  return bus;
+std::vector<ShardControl::Contact> HostedShard::AskBus() const {
+  std::vector<Contact> contacts;
+  for (const NodeStatus& node : node_.Status().nodes)
+    contacts.push_back(
+        {record::ReplicaAt(node.view.id, shard_), node.pong_age, node.failure_reports});
+  return contacts;
 }
 
 }  // namespace clusterkit

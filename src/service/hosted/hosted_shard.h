@@ -1,4 +1,4 @@
-// One copy in a process with many shards: its role, and what it asks of the controller.
+// One copy of a shard: its role, and what it asks of the controller.
 
 #ifndef CLUSTERKIT_SRC_SERVICE_HOSTED_HOSTED_SHARD_H_
 #define CLUSTERKIT_SRC_SERVICE_HOSTED_HOSTED_SHARD_H_
@@ -8,7 +8,6 @@
 #include <optional>
 #include <vector>
 
-#include "clusterkit/voter_sets.h"
 #include "engine/health/progress_watch.h"
 #include "engine/hosted/hosting.h"
 #include "engine/shard/copy_sets.h"
@@ -20,7 +19,7 @@
 namespace clusterkit {
 
 // Derives the assignment of its ShardReplica from the cluster metadata. For a primary it also
-// decides what a Node decides in a process with one shard: the in-sync set, and handovers.
+// decides on the in-sync set, and on handovers.
 class HostedShard final : private ShardControl {
  public:
   // `process`, `links` and `batches` outlive this. `on_report` hears that report() has changed,
@@ -50,7 +49,7 @@ class HostedShard final : private ShardControl {
   void StepDown(const std::optional<std::vector<NodeId>>& successors) override;
   std::optional<health::ProgressWatch::Obstacle> ReportWork(
       const health::ProgressWatch::Work& work) override;
-  BusReport AskBus() const override;
+  std::vector<Contact> AskBus() const override;
   void FinishImport(const SlotSet& slots) override;
 
   const record::Hosting& hosting() const { return *view_->record()->hosting; }
@@ -92,7 +91,6 @@ class HostedShard final : private ShardControl {
   Epoch term_;
   Leadership leadership_;
   CopySets sets_{options_};
-  const VoterSets no_voters_;  // The metadata holds the in-sync sets of hosted shards.
   health::ProgressWatch progress_{options_};
   LeadershipTransfer transfer_{options_};
   TrafficMeter meter_;

@@ -9,7 +9,6 @@
 #include "absl/container/inlined_vector.h"
 #include "engine/health/exclusions.h"
 #include "service/hosted/hosted_shard.h"
-#include "service/hosted/row_assignment.h"
 #include "service/hosted/zone_rules.h"
 
 namespace clusterkit {
@@ -28,9 +27,8 @@ void HostedShard::Decide(Instant now) {
   const CopySet& recorded = row().in_sync;
   sets_.OnCommitted(recorded);
   const bool has_data = leads() && !MissesData();
-  const CopySets::Situation situation{no_voters_, status_,         row().term,
-                                      recorded,   leaving,         has_data,
-                                      now,        /*hosted=*/true, placement_.min_zones};
+  const CopySets::Situation situation{status_,  row().term, recorded,        leaving,
+                                      has_data, now,        /*hosted=*/true, placement_.min_zones};
   const bool stands = sets_.Advance(*assignment_, situation).stand;
   const bool ready = leads() && sets_.copies()->state == ShardCopies::State::kReady;
   transfer_.Advance({row(), status_, ready, std::ranges::contains(silent_, row().successor), now});
@@ -40,8 +38,7 @@ void HostedShard::Decide(Instant now) {
 
 std::vector<NodeId> HostedShard::Exclusions(Instant now) const {
   const ShardMembers::Replica& self = assignment_->self;
-  const std::optional<health::LagScores>& lags = context_.process().lags;
-  if (self.role != Role::kPrimary || !lags) return {};
+  if (self.role != Role::kPrimary) return {};
   const bool standby = !IsPrimaryZone(self.zone, placement_);
   absl::InlinedVector<health::Follower, 4> followers;
   for (const ShardMembers::Replica& replica : assignment_->replicas) {
@@ -51,7 +48,7 @@ std::vector<NodeId> HostedShard::Exclusions(Instant now) const {
     };
     const bool linked =
         replica.health == Health::kOnline && std::ranges::any_of(status_.confirmed, is_from_it);
-    health::Evidence evidence = lags->EvidenceOn(replica.process, now);
+    health::Evidence evidence = context_.lags().EvidenceOn(replica.process, now);
     evidence.silent = !linked && status_.safe_write_waits;
     // A user who has set Options::copy_timeout wants a write to wait for so long.
     if (options_.copy_timeout) evidence = {.probation = evidence.probation};
@@ -83,7 +80,7 @@ void HostedShard::FollowRow() {
     transfer_.OnNewTerm();
     if (holds) {
       const CopySet& set = now.in_sync;
-      sets_.OnElected(now.term, {!set.open(), set.tainted || now.unclean, set, now.unclean});
+      sets_.OnElected(now.term, {!set.open(), set.tainted || now.unclean});
       leadership_.election = {now.term, set, now.unclean};
       ++leadership_.elections;
     }
@@ -132,7 +129,8 @@ void HostedShard::UpdateAssignment() {
                        assignment_->data_missing != missing ||
                        assignment_->copies != sets_.copies();
   if (!changed && assignment_->leadership == leadership_) return;
-  auto next = std::make_shared<RowAssignment>(view_, shard_, options_.min_copies, missing);
+  auto next = std::make_shared<ShardAssignment>(
+      ShardAssignment::OfRow(view_, shard_, options_.min_copies, missing));
   next->version = (assignment_ != nullptr ? assignment_->version : 0) + (changed ? 1 : 0);
   next->leadership = leadership_;
   next->copies = sets_.copies();

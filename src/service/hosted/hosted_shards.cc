@@ -14,8 +14,8 @@
 #include "base/status_macros.h"
 #include "clusterkit/describe.h"
 #include "engine/hosted/reports.h"
+#include "node/internals.h"
 #include "service/hosted/zone_rules.h"
-#include "service/reporting.h"
 
 namespace clusterkit {
 namespace {
@@ -41,12 +41,6 @@ absl::Status HostedShards::CheckCopies(int copies) const {
   return CheckRange("copies", copies, static_cast<int>(kMaxCopies));
 }
 
-bool HostedShards::JoinFounders(std::vector<Endpoint> /*founders*/, int /*copies*/) {
-  context_.Say(absl::InvalidArgumentError(
-      "a service with many shards finds its cluster by seeds, and not by founders"));
-  return false;
-}
-
 absl::Status HostedShards::Start(Node* node, const Endpoint& listen) {
   const PlacementOptions& options = context_.options().placement;
   CLUSTERKIT_RETURN_IF_ERROR(CheckRange("shards", options.shards, PlacementOptions::kMaxShards));
@@ -61,11 +55,11 @@ absl::Status HostedShards::Start(Node* node, const Endpoint& listen) {
   CLUSTERKIT_RETURN_IF_ERROR(stores_.Start());
   // The node itself owns no slots.
   Options own = node->options();
-  wanted_coverage_ = std::exchange(own.require_full_coverage, false);
+  own.require_full_coverage = false;
   CLUSTERKIT_RETURN_IF_ERROR(context_.ports().transport->Listen(listen, &links_));
   CLUSTERKIT_RETURN_IF_ERROR(node->Reconfigure(own));
   context_.Start(node);
-  node->WatchViews([this, alive = std::weak_ptr<bool>(alive_)] {
+  NodeInternals::WatchViews(*node, [this, alive = std::weak_ptr<bool>(alive_)] {
     if (!alive.expired()) UpdateSoon();
   });
   return absl::OkStatus();
@@ -91,12 +85,12 @@ void HostedShards::YieldPrimaries(bool yields) {
   UpdateSoon();
 }
 
-void HostedShards::Tick(bool /*left*/) {
+void HostedShards::Tick() {
   links_.Tick();
   const bool measures = context_.Now() - measured_at_ >= kBetweenMeasures;
   if (measures) measured_at_ = context_.Now();
   const bool all_due = ++ticks_ % kTicksOfSleep == 0;
-  const bool wakes_all = all_due || context_.process().lags->unsettled();
+  const bool wakes_all = all_due || context_.lags().unsettled();
   for (const auto& [shard, hosted] : replicas_) {
     if (measures) hosted->Measure();
     if (!hosted->MaySleep() || wakes_all) hosted->replica().Tick(/*compares=*/all_due);
@@ -107,27 +101,6 @@ void HostedShards::Tick(bool /*left*/) {
   // A process whose data is of no use falls silent, and is replaced.
   if (status().health.ok()) context_.node().ReportHostAlive();
   if (content() != nullptr) stores_.Sweep(*view_, *content());
-}
-
-bool HostedShards::IsOutOfPlace() const {
-  const std::shared_ptr<const ClusterView> view = context_.View();
-  if (view->record() != nullptr) {
-    const record::Hosting* hosting = view->record()->hosting.get();
-    return hosting != nullptr && hosting->version->content->HasOneShardEach();
-  }
-  return std::ranges::any_of(view->nodes(), [](const auto& node) { return node->term.value != 0; });
-}
-
-void HostedShards::GiveWay(Transport::Handler* handler) {
-  alive_.reset();
-  links_.Bypass(handler);
-  context_.node().WatchViews(nullptr);
-  report_.Withdraw();
-  context_.process().lags.reset();
-  Options options = context_.node().options();
-  options.require_full_coverage = wanted_coverage_;
-  context_.node().Reconfigure(options).IgnoreError();
-  FailRequests("this node has just found its cluster: ask again");
 }
 
 // --- Replicas ------------------------------------------------------------------------------------
@@ -212,7 +185,7 @@ void HostedShards::ProbeCopies() {
   }
   if (probe_.IsDue(writes, context_.Now()) && !led.empty())
     led[probe_.NextOf(led.size())]->ProbeAllCopies();
-  health::LagScores& lags = *context_.process().lags;
+  health::LagScores& lags = context_.lags();
   if (probe_.follows_burst()) lags.OnBurst(context_.Now());
   if (!lags.unsettled() && !lags.has_probations()) return;
   for (ShardReplica* replica : led) replica->ProbeLateCopies();
@@ -266,10 +239,18 @@ bool HostedShards::KnowsElderCluster() const {
 void HostedShards::Submit(Request&& request, Instant now) {
   const ServiceOptions& options = context_.options();
   const Route* route = RouteOf(request.slot);
-  // A client may send a request before the last one was answered, and none overtakes another.
-  if (request.pieces == nullptr && KnowsElderCluster()) {
+  if (request.slot.value >= kSlotCount) {
+    replies_.Add(
+        request.done,
+        {Outcome::Kind::kRefused, absl::StrCat("there is no slot ", request.slot.value), {}});
+  } else if (request.data.size() > options.max_request_bytes) {
+    replies_.Add(request.done, {Outcome::Kind::kRefused,
+                                absl::StrCat("longer than ", options.max_request_bytes, " bytes"),
+                                {}});
+  } else if (request.pieces == nullptr && KnowsElderCluster()) {
     replies_.Add(request.done, {Outcome::Kind::kRefused, kElderClusterAnswers, {}});
   } else if (route != nullptr && !held_.Has(request.slot)) {
+    // A client may send a request before the last one was answered, and none overtakes another.
     Forward(std::move(request), *route, now);
   } else if (held_.size() >= request.ShareOf(options.max_waiting) ||
              held_.bytes() + request.data.size() > request.ShareOf(options.max_waiting_bytes)) {
@@ -312,7 +293,7 @@ Service::Status HostedShards::status() const {
                  view_->record()->failures_survived >= 0 &&
                  std::ranges::all_of(routes_, &Route::served);
   for (const auto& [shard, hosted] : replicas_) {
-    const Service::Status own = hosted->replica().status();
+    const ShardReplica::Status own = hosted->replica().status();
     status.health.Update(own.health);
     status.agreement.Update(own.agreement);
     // A replica that is being filled keeps no client from the others.
@@ -334,7 +315,10 @@ std::vector<placement::Shard> HostedShards::shards() const {
 }
 
 void HostedShards::AddTo(ServiceReport& report) const {
-  report.many_shards = true;
+  const std::shared_ptr<const ClusterView> latest = context_.View();
+  const RecordStatus* record = latest->record();
+  report.leaving = record != nullptr && record->hosting != nullptr &&
+                   record->hosting->departure == Departure::kLeave;
   report.yields = report_.yields();
   report.standby = report_.sent() && report_.sent()->standby;
   report.damaged_folders = stores_.DamagedFolders();
@@ -363,10 +347,15 @@ void HostedShards::AddTo(ServiceReport& report) const {
     const CopyId own{record::ReplicaAt(view_->self().id, shard.placed.id),
                      hosted->second->report().copy};
     shard.lost_here = !set.open() && set.AdmitsCopyAt(own.node) && !set.Admits(own);
-    Service::Status status = hosted->second->replica().status();
-    for (Service::Status::Replica& follower : status.replicas)
-      follower.node = record::ReplicaAt(follower.node, shard.placed.id);
-    AddLead(status, shard);
+    if (ShardReplica::Status lead = hosted->second->replica().status(); lead.leads) {
+      for (ServiceReport::Replica& follower : lead.replicas)
+        follower.node = record::ReplicaAt(follower.node, shard.placed.id);
+      shard.led_here = true;
+      shard.records = lead.records;
+      shard.replicas = std::move(lead.replicas);
+      shard.slots_to_move = lead.slots_to_move;
+      shard.restoring = lead.restoring;
+    }
     hosted->second->AddTrafficTo(shard);
     shard.absent_here = hosted->second->AbsentSlots();
   }

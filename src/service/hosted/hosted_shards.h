@@ -1,4 +1,4 @@
-// The data plane of a process with many shards.
+// The data plane of a process: the replicas that it hosts.
 
 #ifndef CLUSTERKIT_SRC_SERVICE_HOSTED_HOSTED_SHARDS_H_
 #define CLUSTERKIT_SRC_SERVICE_HOSTED_HOSTED_SHARDS_H_
@@ -13,7 +13,6 @@
 #include "absl/status/status.h"
 #include "clusterkit/service/report.h"
 #include "engine/health/idle_probe.h"
-#include "service/data_plane.h"
 #include "service/hosted/hosted_shard.h"
 #include "service/hosted/node_report.h"
 #include "service/hosted/shard_stores.h"
@@ -23,36 +22,31 @@ namespace clusterkit {
 
 // Runs the replicas that the metadata places at this node, reports them to the node, and hands each
 // request to the replica of its slot. See engine/hosted/hosting.h.
-class HostedShards final : public DataPlane {
+class HostedShards final {
  public:
   // Both arguments must outlive this object.
   HostedShards(ServiceContext& context, StateMachines& machines)
       : context_(context),
         batches_(context, links_, machines, [this] { OnDiskFree(); }),
         stores_(context, machines, [this] { UpdateSoon(); }) {}
-  ~HostedShards() override { links_.StopSending(); }
+  ~HostedShards() { links_.StopSending(); }
 
-  absl::Status Start(Node* node, const Endpoint& listen) override;
-  bool JoinFounders(std::vector<Endpoint> founders, int copies) override;
-  absl::Status CheckCopies(int copies) const override;
+  // See Service for the functions that have no comment. This one starts the context, too.
+  absl::Status Start(Node* node, const Endpoint& listen);
+  absl::Status CheckCopies(int copies) const;
   // Tells the cluster that this node takes replicas, of shards with so many copies.
-  void OnSeeds(int copies) override;
-  void Tick(bool left) override;
-  void OnSpace(const StateMachines::Space& space) override { report_.OnSpace(space); }
-  void Submit(Request&& request, Instant now) override;
-  void FailRequests(const char* why) override;
-  void PausePlacement(bool paused) override;
-  void PauseCluster(bool paused) override;
-  void YieldPrimaries(bool yields) override;
-  Service::Status status() const override;
-  void AddTo(ServiceReport& report) const override;
-  std::vector<placement::Shard> shards() const override;
-  std::string DescribeShards() const override;
-
-  // The cluster has one shard in each process. GiveWay() then ends this object's part, and hands
-  // the links to that shard.
-  bool IsOutOfPlace() const;
-  void GiveWay(Transport::Handler* handler);
+  void OnSeeds(int copies);
+  void Tick();
+  void OnSpace(const StateMachines::Space& space) { report_.OnSpace(space); }
+  void Submit(Request&& request, Instant now);
+  void FailRequests(const char* why);
+  void PausePlacement(bool paused);
+  void PauseCluster(bool paused);
+  void YieldPrimaries(bool yields);
+  Service::Status status() const;
+  void AddTo(ServiceReport& report) const;
+  std::vector<placement::Shard> shards() const;
+  std::string DescribeShards() const;
 
  private:
   struct Route {
@@ -93,11 +87,10 @@ class HostedShards final : public DataPlane {
   health::IdleProbe probe_;
   uint64_t ticks_ = 0;
   bool update_posted_ = false;
-  bool wanted_coverage_ = true;  // Options::require_full_coverage before Start().
   Instant measured_at_ = Instant::InfinitePast();
   absl::Status health_;  // Of a replica that could not start.
-  // Posted updates hold it weakly, so they lapse after GiveWay() or the destructor.
-  std::shared_ptr<bool> alive_ = std::make_shared<bool>(true);
+  // Posted updates hold it weakly, so they lapse after the destructor.
+  const std::shared_ptr<bool> alive_ = std::make_shared<bool>(true);
 };
 
 }  // namespace clusterkit

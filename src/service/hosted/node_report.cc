@@ -8,6 +8,7 @@
 #include "clusterkit/describe.h"
 #include "engine/hosted/hosting.h"
 #include "model/disk_space.h"
+#include "node/internals.h"
 #include "service/hosted/zone_rules.h"
 
 namespace clusterkit {
@@ -23,16 +24,11 @@ void NodeReport::Offer(int copies) {
            yields_};
   sent_->needs_two_zones = options.min_zones > 1;
   sent_->standby = !IsPrimaryZone(ZoneKey(context_.node().options().details), options);
-  context_.node().ReportHosting(std::make_shared<record::HostReport>(*sent_));
+  NodeInternals::ReportHosting(context_.node(), std::make_shared<record::HostReport>(*sent_));
 }
 
-void NodeReport::Withdraw() {
-  sent_.reset();
-  context_.node().ReportHosting(nullptr);
-}
-
-// Until the metadata has the pause this node keeps it, also under a controller of release 0.2. A
-// request lapses, or a node that was cut off would undo what an operator has said since.
+// Until the metadata has the pause this node keeps it. A request lapses, or a node that was cut off
+// would undo what an operator has said since.
 void NodeReport::PauseCluster(bool paused) {
   if (context_.started())
     pause_request_ = {paused, context_.Now() + context_.node().options().HandshakeTimeout()};
@@ -56,9 +52,8 @@ void NodeReport::OnSpace(const StateMachines::Space& space) {
 }
 
 void NodeReport::FollowSlowNodes(const record::Content& content) {
-  context_.process().lags->OnReleases(/*older=*/!content.swaps_voters);
   const NodeId self = context_.node().view()->self().id;
-  for (const record::SlowNode& slow : context_.process().lags->OnProbations(content.slow, self)) {
+  for (const record::SlowNode& slow : context_.lags().OnProbations(content.slow, self)) {
     const record::Member* member = content.Find(slow.node);
     if (member == nullptr) continue;
     const std::string what =
@@ -76,7 +71,7 @@ void NodeReport::Send(std::vector<record::ReplicaReport> replicas) {
   if (!sent_) return;
   const std::optional<bool> pause =
       pause_request_ ? std::optional(pause_request_->first) : std::nullopt;
-  std::vector<record::LagReport> lag_reports = context_.process().lags->Report();
+  std::vector<record::LagReport> lag_reports = context_.lags().Report();
   const bool isolated = !record::LinksToMajority(*context_.View());
   if (std::tie(replicas, paused_, yields_, free_bytes_, pause, lag_reports, isolated) ==
       std::tie(sent_->replicas, sent_->paused, sent_->yields, sent_->free_bytes, sent_->pause,
@@ -89,7 +84,7 @@ void NodeReport::Send(std::vector<record::ReplicaReport> replicas) {
   sent_->replicas = std::move(replicas);
   sent_->paused = paused_;
   sent_->yields = yields_;
-  context_.node().ReportHosting(std::make_shared<record::HostReport>(*sent_));
+  NodeInternals::ReportHosting(context_.node(), std::make_shared<record::HostReport>(*sent_));
 }
 
 }  // namespace clusterkit

@@ -1,4 +1,4 @@
-// What a process with many shards tells the controller of itself and of its replicas.
+// What a node of a service tells the controller of itself and of its replicas.
 
 #ifndef CLUSTERKIT_SRC_SERVICE_HOSTED_NODE_REPORT_H_
 #define CLUSTERKIT_SRC_SERVICE_HOSTED_NODE_REPORT_H_
@@ -20,7 +20,6 @@ class NodeReport {
 
   // Tells at once that this node takes replicas, of shards with so many copies.
   void Offer(int copies);
-  void Withdraw();
   void Pause(bool paused) { paused_ = paused; }
   void PauseCluster(bool paused);
   // Call it regularly. `content`: of the metadata, or null.

@@ -1,4 +1,4 @@
-// ShardStores opens and erases the state machines of a process with many shards.
+// ShardStores opens and erases the state machines of a node of a service.
 
 #ifndef CLUSTERKIT_SRC_SERVICE_HOSTED_SHARD_STORES_H_
 #define CLUSTERKIT_SRC_SERVICE_HOSTED_SHARD_STORES_H_

@@ -15,8 +15,7 @@ namespace clusterkit {
 namespace {
 
 constexpr std::string_view kGreeting = "clusterkit shards 1";
-// This text in a close of channel 0 announces pings. Older releases ignore such a close, whereas
-// they hang up on an unknown kind.
+// This text in a close of channel 0 announces pings.
 constexpr std::string_view kAnswersPings = "pings";
 // Of a kind, a channel and a length.
 constexpr size_t kLongestHead = 30;
@@ -157,17 +156,9 @@ void SharedLinks::Tick() {
 
 // --- Receiving -----------------------------------------------------------------------------------
 
-void SharedLinks::Bypass(Transport::Handler* handler) {
-  while (!connections_.empty()) HangUp(connections_.begin()->first);
-  bypass_ = handler;
-}
-
-void SharedLinks::OnBadFrame(LinkId link, const absl::Status& error) {
-  bypass_ != nullptr ? bypass_->OnBadFrame(link, error) : HangUp(link);
-}
+void SharedLinks::OnBadFrame(LinkId link, const absl::Status& /*error*/) { HangUp(link); }
 
 LinkId SharedLinks::OnAccept(const std::string& peer_host) {
-  if (bypass_ != nullptr) return bypass_->OnAccept(peer_host);
   const bool trusted =
       transport_->ProvesPeers() || context_.node().options().open_bus || IsLoopback(peer_host);
   const bool welcome = trusted && connections_.size() < kMaxConnections;
@@ -177,7 +168,6 @@ LinkId SharedLinks::OnAccept(const std::string& peer_host) {
 }
 
 void SharedLinks::OnLinkUp(LinkId link) {
-  if (bypass_ != nullptr) return bypass_->OnLinkUp(link);
   const auto found = connections_.find(link);
   if (found == connections_.end() || !found->second.dialled) return;
   found->second.up = true;
@@ -187,7 +177,6 @@ void SharedLinks::OnLinkUp(LinkId link) {
 }
 
 void SharedLinks::OnLinkDown(LinkId link, LinkDownCause cause, const absl::Status& detail) {
-  if (bypass_ != nullptr) return bypass_->OnLinkDown(link, cause, detail);
   auto ended = connections_.extract(link);
   if (ended.empty()) return;
   // No handler may find a channel of this connection any more.
@@ -203,7 +192,6 @@ void SharedLinks::HangUp(LinkId link) {
 }
 
 void SharedLinks::OnFrame(LinkId link, std::string_view frame) {
-  if (bypass_ != nullptr) return bypass_->OnFrame(link, frame);
   const auto found = connections_.find(link);
   if (found == connections_.end()) return;
   Connection& connection = found->second;

@@ -68,8 +68,6 @@ class SharedLinks final : public Transport::Handler {
 
   // Call it before the ports are destroyed with their process: the loop may take no more work.
   void StopSending() { flush_posted_ = true; }
-  // Closes all connections, and passes all that the transport says from now on to `handler`.
-  void Bypass(Transport::Handler* handler);
   // Runs `work`, and sends what the replicas have said without waiting for another turn of the
   // loop.
   void SendAfter(absl::FunctionRef<void()> work);
@@ -118,8 +116,7 @@ class SharedLinks final : public Transport::Handler {
   Transport* transport_;  // Service::Start refuses null.
   std::map<ShardId, Port*> ports_;
   std::map<LinkId, Connection> connections_;
-  Transport::Handler* bypass_ = nullptr;
-  uint64_t next_link_ = uint64_t{1} << 40;  // Far from those that `bypass_` gives out.
+  uint64_t next_link_ = 1;
   uint64_t next_channel_ = 1;
   bool flush_posted_ = false;
   const std::shared_ptr<bool> alive_ = std::make_shared<bool>(true);

@@ -12,10 +12,6 @@
 
 namespace clusterkit {
 
-inline bool HasZoneRules(const PlacementOptions& options) {
-  return options.min_zones != 1 || !options.primary_zones.empty();
-}
-
 // `zone` is a ZoneKey().
 inline bool IsPrimaryZone(const std::string& zone, const PlacementOptions& options) {
   const auto names_it = [&](const std::string& name) { return ZoneKey(name) == zone; };
@@ -23,17 +19,10 @@ inline bool IsPrimaryZone(const std::string& zone, const PlacementOptions& optio
 }
 
 inline absl::Status CheckZoneRules(const PlacementOptions& options, const NodeDetails& node) {
-  if (!HasZoneRules(options) || !ZoneKey(node).empty()) return absl::OkStatus();
+  const bool has_rules = options.min_zones != 1 || !options.primary_zones.empty();
+  if (!has_rules || !ZoneKey(node).empty()) return absl::OkStatus();
   return absl::InvalidArgumentError(
       "--min-zones and --primary-zones need to know the zone of each node: pass --zone");
-}
-
-// For a process with one shard, which would otherwise ignore a demand for safety.
-inline absl::Status RefuseZoneRules(const PlacementOptions& options) {
-  if (!HasZoneRules(options)) return absl::OkStatus();
-  return absl::InvalidArgumentError(
-      "--min-zones and --primary-zones need many shards in each node: leave them out, or restore a "
-      "backup into a cluster that is started with --seeds");
 }
 
 }  // namespace clusterkit

@@ -24,20 +24,10 @@ absl::Status MoveCommands::CheckMayMove() const {
   return absl::FailedPreconditionError("another node is about to lead this shard: ask that one");
 }
 
-absl::Status MoveCommands::MoveSlots(const SlotSet& slots, const NodeId& to) {
-  CLUSTERKIT_RETURN_IF_ERROR(CheckMayMove());
-  const std::shared_ptr<const ClusterView> nodes = context_.node().view();
-  const NodeView* target = nodes->Find(to);
-  if (target == nullptr) return absl::NotFoundError("unknown node");
-  if (target->role != Role::kPrimary || target->shard == nodes->self().shard) {
-    return absl::InvalidArgumentError("the target must be the primary of another shard");
-  }
-  return Plan(slots, target->shard);
-}
-
 absl::Status MoveCommands::Plan(const SlotSet& slots, const ShardId& to) {
   const std::shared_ptr<const ShardAssignment> assigned = context_.Assignment();
-  const int copies = assigned->CensusOf(to).online,
+  const ShardAssignment::Relative* target = assigned->FindRelative(to);
+  const int copies = target != nullptr ? target->online : 0,
             least = assigned->MinCopies(context_.node().options());
   if (copies < least) {
     return absl::FailedPreconditionError(absl::StrCat("the target's shard has ", copies,
@@ -70,28 +60,10 @@ absl::Status MoveCommands::CancelMove() {
   SlotSet stay;
   for (const SlotId slot : copy_.ledger().leaving()) stay.Add(slot);
   copy_.Write(Record::Kind::kPlan, {}, EncodePlan(stay, ShardId()));
-  context_.control().EndMigration(stay);  // Some of the slots may be marked as migrating.
 
   return absl::OkStatus();
 }
 
-absl::StatusOr<SlotSet> MoveCommands::TakeBackSlots() {
-  CLUSTERKIT_RETURN_IF_ERROR(CheckMayMove());
-  const std::shared_ptr<const ShardAssignment> assigned = context_.Assignment();
-  // A node that is cut off may have a stale view of the other shard.
-  if (context_.Now() >= assigned->serve_until()) {
-    return absl::FailedPreconditionError("this node does not reach a majority of the voters");
-  }
-  SlotSet back = moves()->departures.TakeBack(*assigned);
-  if (back.Empty()) {
-    return absl::FailedPreconditionError(
-        "no slot waits for a shard whose nodes have all failed or were forgotten");
-  }
-
-  return back;
-}
-
-// A shard that has given away all its slots has no leader that could hear that they were taken.
 int MoveCommands::CountSlotsToMove() const {
   const SlotLedger& ledger = copy_.ledger();
   if (!context_.started()) return 0;
@@ -124,24 +96,10 @@ bool MoveCommands::OnMessage(LinkId link, const CopyMessage& message) {
   return true;
 }
 
-// A shard without slots has no log, so it takes an empty slot first.
 void MoveCommands::OnOffer(LinkId link, const OfferMessage& offer) {
   links_.KeepForNow(link);
-  if (shard_.paused()) return;  // The source repeats the offer.
-  const std::shared_ptr<const ShardAssignment> assigned = context_.Assignment();
-  if (moves()) {
-    return moves()->arrivals.OnOffer(link, offer, *assigned,
-                                     context_.Now() < assigned->serve_until(), context_.Now());
-  }
-  if (assigned->self.role != Role::kPrimary || assigned->slot_count > 0 || assigned->permanent)
-    return;
-  const auto known = copy_.ledger().Find(offer.slot);
-  const uint64_t number = known ? known->number : 0;
-  if (offer.stage == OfferMessage::Stage::kLost) {
-    return links_.Send(link, HasMessage{offer.slot, number, offer.at});
-  }
-  if (offer.stage != OfferMessage::Stage::kEmpty || number >= offer.number) return;
-  if (shard_.primary() != nullptr) shard_.primary()->ClaimFirstSlot(offer);
+  if (!moves() || shard_.paused()) return;  // The source repeats the offer.
+  moves()->arrivals.OnOffer(link, offer, *context_.Assignment(), context_.Now());
 }
 
 void MoveCommands::CarryOut() {
@@ -150,14 +108,8 @@ void MoveCommands::CarryOut() {
   for (const LinkId link : effects.hang_up) links_.Close(link);
   for (const MoveEffects::Dial& dial : effects.dial) links_.Dial(dial.link, dial.to);
   for (const auto& [link, message] : effects.send) links_.Send(link, message);
-  // The node refuses these calls if, say, it is no longer a primary or does not own the slots.
-  for (const auto& [slots, to] : effects.mark) context_.control().BeginExport(slots, to);
-  for (const SlotId slot : effects.unmark)
-    context_.control().EndMigration(SlotSet::Of({slot, slot}));
   // The claim is not synced at once: the log records the owner, and a lost claim is made again.
   if (effects.claim) context_.control().FinishImport(*effects.claim);
-  for (const SlotId slot : effects.seize)
-    context_.control().CompleteImport(SlotSet::Of({slot, slot}));
 }
 
 }  // namespace clusterkit

@@ -20,12 +20,11 @@ class MoveCommands {
   MoveCommands(ServiceContext& context, PeerLinks& links, ShardReplica& shard, ShardCopy& copy)
       : context_(context), links_(links), shard_(shard), copy_(copy) {}
 
-  // See Service for these three.
-  absl::Status MoveSlots(const SlotSet& slots, const NodeId& to);
-  absl::Status CancelMove();
-  absl::StatusOr<SlotSet> TakeBackSlots();
-  // As MoveSlots, for those of the slots that are not on their way yet.
+  // Plans the move of those slots that are not on their way yet. FailedPrecondition, also of the
+  // next function: the replica does not lead, or the move cannot begin now.
   absl::Status MoveRest(SlotSet slots, const ShardId& to);
+  // Slots that have not left stay.
+  absl::Status CancelMove();
   int CountSlotsToMove() const;
   bool has_plan() const { return !copy_.ledger().leaving().empty(); }
 

@@ -21,17 +21,9 @@ struct MoveEffects {
   std::vector<LinkId> hang_up;
   std::vector<Dial> dial;
   std::vector<std::pair<LinkId, CopyMessage>> send;
-  // The view is to show that these slots are on their way; see Node::BeginExport. Nothing is
-  // handed off before it does.
-  std::vector<std::pair<SlotSet, NodeId>> mark;
-  std::vector<SlotId> unmark;    // They stay.
   std::optional<SlotSet> claim;  // This shard's log owns them, and the cluster does not know it.
-  std::vector<SlotId> seize;     // They come back from a lost shard that has taken them.
 
-  bool empty() const {
-    return hang_up.empty() && dial.empty() && send.empty() && mark.empty() && unmark.empty() &&
-           !claim && seize.empty();
-  }
+  bool empty() const { return hang_up.empty() && dial.empty() && send.empty() && !claim; }
 };
 
 }  // namespace clusterkit

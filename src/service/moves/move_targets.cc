@@ -20,29 +20,16 @@ bool MoveTargets::Peer::HasRoom() const {
   return under_way.size() < kWindow && bytes_under_way + next_bytes < kWindowBytes;
 }
 
-const MoveTargets::Target& MoveTargets::Judge(const ShardAssignment& assigned,
-                                              const ShardId& shard) {
-  if (std::exchange(judged_, assigned.version) != assigned.version) targets_.clear();
-  const auto [found, first] = targets_.try_emplace(shard);
-  if (first) {
-    const ShardAssignment::Census census = assigned.CensusOf(shard);
-    const std::optional<ShardAssignment::Primary> primary = assigned.PrimaryOf(shard);
-    const bool has_log = assigned.permanent || (primary && primary->has_slots);
-    found->second = {census.lives, census.lives && has_log, census.online};
-  }
-  return found->second;
-}
-
 MoveTargets::Peer* MoveTargets::Reach(const ShardAssignment& assigned, const ShardId& shard,
                                       Instant now) {
   const auto found = peers_.find(shard);
   const bool up = found != peers_.end() && found->second.state == Peer::State::kUp;
   if (up && found->second.looked_up == assigned.version) return &found->second;
-  const std::optional<ShardAssignment::Primary> leader = assigned.PrimaryOf(shard);
-  const Endpoint to = leader ? leader->address : Endpoint();
+  const ShardAssignment::Relative* target = assigned.FindRelative(shard);
+  const Endpoint to = target != nullptr ? target->address : Endpoint();
   if (found != peers_.end()) {
     Peer& peer = found->second;
-    const bool same = leader && peer.node == leader->id && peer.address == to;
+    const bool same = target != nullptr && peer.node == target->primary && peer.address == to;
     if (same && up) {
       peer.looked_up = assigned.version;
       return &peer;
@@ -54,20 +41,14 @@ MoveTargets::Peer* MoveTargets::Reach(const ShardAssignment& assigned, const Sha
     Lose(shard, peer, now);
     peers_.erase(found);
   }
-  if (!leader || to.host.empty()) return nullptr;
+  if (target == nullptr || to.host.empty()) return nullptr;
   Peer& peer = peers_[shard];
   peer.link = new_link_();
-  peer.node = leader->id;
+  peer.node = target->primary;
   peer.address = to;
   peer.since = now;
-  dialled_since_.try_emplace(shard, now);
   effects_->dial.push_back({peer.link, to});
   return nullptr;
-}
-
-bool MoveTargets::IsOutOfReach(const ShardId& shard, Instant now) const {
-  const auto found = dialled_since_.find(shard);
-  return found != dialled_since_.end() && now - found->second > patience_;
 }
 
 MoveTargets::Peer* MoveTargets::Find(LinkId link, ShardId* shard) {
@@ -89,9 +70,7 @@ std::vector<LinkId> MoveTargets::links() const {
 
 void MoveTargets::OnLinkUp(LinkId link) {
   for (auto& [shard, peer] : peers_) {
-    if (peer.link != link) continue;
-    peer.state = Peer::State::kUp;
-    dialled_since_.erase(shard);
+    if (peer.link == link) peer.state = Peer::State::kUp;
   }
 }
 

@@ -1,4 +1,4 @@
-// The shards that slots go to: what the cluster says of them, and the links to their leaders.
+// The links to the leaders of the shards that slots go to.
 
 #ifndef CLUSTERKIT_SRC_SERVICE_MOVES_MOVE_TARGETS_H_
 #define CLUSTERKIT_SRC_SERVICE_MOVES_MOVE_TARGETS_H_
@@ -40,12 +40,6 @@ class MoveTargets {
     uint64_t confirmed() const { return sent - under_way.size(); }
     bool HasRoom() const;
   };
-  // What an assignment says of a shard that slots are to go to.
-  struct Target {
-    bool lives = false;
-    bool has_slots = false;  // So it has a log that can take more.
-    int copies = 0;
-  };
 
   // `effects` outlives this. `on_lost` hears that what was on its way to a shard may not have
   // arrived. `patience`: for a target that answers nothing.
@@ -56,15 +50,12 @@ class MoveTargets {
         on_lost_(std::move(on_lost)),
         patience_(patience) {}
 
-  const Target& Judge(const ShardAssignment& assigned, const ShardId& shard);
   // The leader of the other shard, and the link to it. Null: it is not known, or not up yet.
   Peer* Reach(const ShardAssignment& assigned, const ShardId& shard, Instant now);
   // Null: no link to that shard was dialled.
   const Peer* Of(const ShardId& shard) const;
   // Null: the link is not up.
   Peer* Find(LinkId link, ShardId* shard = nullptr);
-  // For longer than patience(), no dial of that shard's leader has succeeded.
-  bool IsOutOfReach(const ShardId& shard, Instant now) const;
   std::vector<LinkId> links() const;
   absl::Duration patience() const { return patience_; }
 
@@ -85,9 +76,6 @@ class MoveTargets {
   std::function<void(const ShardId&)> on_lost_;
   const absl::Duration patience_;
   std::map<ShardId, Peer> peers_;
-  std::map<ShardId, Instant> dialled_since_;  // The first dial since a link was last up.
-  uint64_t judged_ = 0;                       // Version of the assignment, and what it says.
-  std::map<ShardId, Target> targets_;
 };
 
 }  // namespace clusterkit

@@ -30,11 +30,11 @@ void SlotArrivals::Advance(const ShardAssignment& assigned, bool leased, Instant
   if (!copy_->ledger().arriving().empty()) (void)records_->IsSafe(copied_);
   Forget(assigned, now);
   for (const auto& [slot, asked] : std::exchange(fenced_, {}))
-    OnOffer(asked.first, asked.second, assigned, leased, now);
-  // The controller takes a claim only from a hosted shard's present primary, so a successor need
+    OnOffer(asked.first, asked.second, assigned, now);
+  // The controller takes a claim only from a shard's present primary, so a successor need
   // not outwait the lease of its predecessor while nobody serves these slots.
-  if (leased || (assigned.permanent && now < assigned.safe_until())) Claim(assigned, now);
-  if (leased && assigned.recorded() && assigned.copies->agreed.tainted) Inherit(assigned);
+  if (leased || now < assigned.safe_until()) Claim(assigned, now);
+  if (leased && assigned.copies->agreed.tainted) Inherit(assigned);
 }
 
 void SlotArrivals::HangUp(LinkId link) {
@@ -61,8 +61,7 @@ bool SlotArrivals::Fits(const PartsMessage::Part& part, const ShardAssignment& a
   const auto& arriving = copy_->ledger().arriving();
   const auto found = arriving.find(part.slot);
   if (part.piece == 1) {
-    if (!MayCome(part.slot, part.number, assigned) || !Stays(copy_->ledger(), assigned))
-      return false;
+    if (!MayCome(part.slot, part.number, assigned)) return false;
     if (found == arriving.end()) return arriving.size() < kMostArriving;
     // A leader that was replaced, and does not know it, is no match for its successor.
     return std::tie(part.number, part.at) >= std::tie(found->second.number, found->second.at);
@@ -114,11 +113,10 @@ bool SlotArrivals::FenceEarlierMoves(const OfferMessage& offer, const ShardAssig
 }
 
 void SlotArrivals::OnOffer(LinkId link, const OfferMessage& offer, const ShardAssignment& assigned,
-                           bool leased, Instant now) {
+                           Instant now) {
   const SlotLedger& ledger = copy_->ledger();
   const SlotId slot = offer.slot;
-  if (assigned.recorded() && offer.stage == Stage::kPlanned &&
-      !FenceEarlierMoves(offer, assigned)) {
+  if (offer.stage == Stage::kPlanned && !FenceEarlierMoves(offer, assigned)) {
     // The answer follows as soon as the fence is safe.
     if (!records_->IsSafe(slot) && fenced_.size() < kMostQuestions)
       fenced_.emplace(slot, std::pair(link, offer));
@@ -135,20 +133,14 @@ void SlotArrivals::OnOffer(LinkId link, const OfferMessage& offer, const ShardAs
   }
 
   bool taken = offer.stage != Stage::kPlanned && number >= offer.number;
-  if (offer.stage == Stage::kLost) {
-    if (!leased) return;  // Another node may know better.
-    at = offer.at;
-    taken = entry ? entry->state == State::kOwned || entry->state == State::kLeaving ||
-                        (entry->state == State::kHandedOff && number > offer.number)
-                  : !MayCome(slot, offer.number, assigned);
-  } else if (!taken && (offer.stage == Stage::kEmpty ||
-                        (offer.stage == Stage::kComplete && at != Position() && at == offer.at))) {
-    Take(offer);
+  if (!taken && (offer.stage == Stage::kEmpty ||
+                 (offer.stage == Stage::kComplete && at != Position() && at == offer.at))) {
+    records_->Write(Record::Kind::kTake, slot,
+                    EncodeTake(offer.number, offer.stage == Stage::kEmpty, offer.marks));
     taken = true;
   } else if (!taken && offer.stage == Stage::kComplete) {
     return HangUp(link);  // The source begins anew.
-  } else if (!taken && number < offer.number &&
-             (!MayCome(slot, offer.number, assigned) || !Stays(ledger, assigned))) {
+  } else if (!taken && number < offer.number && !MayCome(slot, offer.number, assigned)) {
     return;  // Not yet.
   }
   if (!taken) {
@@ -158,24 +150,12 @@ void SlotArrivals::OnOffer(LinkId link, const OfferMessage& offer, const ShardAs
   }
 }
 
-void SlotArrivals::Take(const OfferMessage& offer) {
-  const SlotLedger& ledger = copy_->ledger();
-  const uint64_t number = ledger.Find(offer.slot).value_or(SlotLedger::Entry()).number;
-  if (number >= offer.number) return;
-  // A primary that has restarted since it claimed its shard's first slot serves the slot before
-  // this entry, and may even have planned to move the slot on.
-  const bool served = number == 0 && ledger.leaving().contains(offer.slot);
-  records_->Write(Record::Kind::kTake, offer.slot,
-                  EncodeTake(offer.number, offer.stage == Stage::kEmpty && !served, offer.marks));
-}
-
 // After that the source hears that the slot was taken.
 void SlotArrivals::Claim(const ShardAssignment& assigned, Instant now) {
   const SlotLedger& ledger = copy_->ledger();
   if ((!ledger.has_entries() || ledger.taken().Empty()) && questions_.empty()) return;
-  if (std::exchange(seen_, assigned.version) != assigned.version) {
-    if (assigned.recorded()) claimed_ = {};  // The record may allow the claim by now.
-  }
+  if (std::exchange(seen_, assigned.version) != assigned.version)
+    claimed_ = {};  // The metadata may allow the claim by now.
   SlotSet unclaimed = copy_->ledger().taken(), missing;
   unclaimed.Remove(assigned.slots);
   unclaimed.ForEach([&](SlotId slot) {
@@ -203,11 +183,9 @@ void SlotArrivals::Claim(const ShardAssignment& assigned, Instant now) {
 
 // A recovery may give this shard slots that it once gave away. They begin without data.
 void SlotArrivals::Inherit(const ShardAssignment& assigned) {
-  // The first slot of a shard comes with an offer.
-  if (std::exchange(inherited_, assigned.version) == assigned.version || assigned.slot_count < 2)
-    return;
+  if (std::exchange(inherited_, assigned.version) == assigned.version) return;
   SlotSet back = Common(assigned.slots, copy_->ledger().away());
-  back.Remove(assigned.exporting);
+  for (const record::Export& entry : assigned.exports) back.Remove(entry.slots);
   back.ForEach([this](SlotId slot) {
     const SlotLedger::Entry entry = *copy_->ledger().Find(slot);
     if (entry.state != State::kGone) return;
@@ -215,7 +193,7 @@ void SlotArrivals::Inherit(const ShardAssignment& assigned) {
   });
 }
 
-// A move may be called off, and an operator may decide that the slot is of this shard.
+// A move may be called off, and a recovery may give the slot to this shard.
 void SlotArrivals::Forget(const ShardAssignment& assigned, Instant now) {
   std::vector<SlotId> lost;
   for (const auto& [slot, arrival] : copy_->ledger().arriving()) {

@@ -33,13 +33,11 @@ class SlotArrivals {
 
   // See SlotMoves.
   void Advance(const ShardAssignment& assigned, bool leased, Instant now);
-  void OnOffer(LinkId link, const OfferMessage& offer, const ShardAssignment& assigned, bool leased,
+  void OnOffer(LinkId link, const OfferMessage& offer, const ShardAssignment& assigned,
                Instant now);
   void OnParts(LinkId link, const PartsMessage& parts, const ShardAssignment& assigned,
                Instant now);
   void OnLinkDown(LinkId link);
-  // Writes the entry that takes an empty or complete slot, unless the log knows that move already.
-  void Take(const OfferMessage& offer);
 
  private:
   struct Source {
@@ -53,10 +51,6 @@ class SlotArrivals {
   };
 
   bool MayCome(SlotId slot, uint64_t number, const ShardAssignment& assigned) const;
-  // A shard that has given away its last slot is about to have no log.
-  bool Stays(const SlotLedger& ledger, const ShardAssignment& assigned) const {
-    return assigned.permanent || ledger.HasOneOf(assigned.slots);
-  }
   bool Fits(const PartsMessage::Part& part, const ShardAssignment& assigned) const;
   // Returns whether the offer may be answered.
   bool FenceEarlierMoves(const OfferMessage& offer, const ShardAssignment& assigned);

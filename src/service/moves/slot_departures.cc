@@ -14,8 +14,16 @@ constexpr size_t kFewChanges = 256;
 constexpr size_t kFewChangeBytes = size_t{64} << 10;
 // With more, too: it changes faster than it can be copied.
 constexpr size_t kMostChangeBytes = size_t{32} << 20;
-// Slots that are looked into at a time.
-constexpr size_t kMostLooks = 100;
+
+bool Lives(const ShardAssignment& assigned, const ShardId& shard) {
+  const ShardAssignment::Relative* target = assigned.FindRelative(shard);
+  return target != nullptr && target->lives;
+}
+
+bool HasEnoughCopies(const ShardAssignment& assigned, const ShardId& shard) {
+  const ShardAssignment::Relative* target = assigned.FindRelative(shard);
+  return target != nullptr && target->online >= assigned.recorded_min_copies.value_or(1);
+}
 
 }  // namespace
 
@@ -26,18 +34,16 @@ bool SlotDepartures::TakeStall(const ShardAssignment& assigned, Instant now) {
   // The target may have claimed some of the slots before it fell silent.
   return std::ranges::any_of(ledger.handed_off(), [&](SlotId slot) {
     if (!assigned.slots.Contains(slot)) return false;
-    const ShardId shard = ledger.Find(slot)->peer;
-    const std::optional<ShardAssignment::Primary> target = assigned.PrimaryOf(shard);
-    if (!target || target->health != Health::kFail) return target.has_value();
+    const ShardAssignment::Relative* target = assigned.FindRelative(ledger.Find(slot)->peer);
+    if (target == nullptr || target->health != Health::kFail) return target != nullptr;
     // A target that has failed gets a successor at once, unless only this node does not hear it.
     target_failed_since_ = failed_since;
-    return now - failed_since >= targets_.patience() && targets_.Judge(assigned, shard).lives;
+    return now - failed_since >= targets_.patience() && target->lives;
   });
 }
 
 void SlotDepartures::Advance(const ShardAssignment& assigned, bool leased, Instant now) {
-  recorded_ = assigned.recorded();
-  if (recorded_) DropTaken(assigned);
+  DropTaken(assigned);
   streams_.Gather(now);
   targets_.GiveUpSilent(now);
   Choose(assigned, now);
@@ -45,9 +51,8 @@ void SlotDepartures::Advance(const ShardAssignment& assigned, bool leased, Insta
   for (auto& [slot, departure] : streams_.slots()) Offer(slot, departure, assigned, now);
   HandOff(assigned, now);
   if (!leased) return;
-  if (assigned.permanent) DropAbandoned(assigned);
-  if (recorded_) CallOff(assigned, now);
-  recalls_.Ask(assigned, now);
+  DropAbandoned(assigned);
+  CallOff(assigned);
 }
 
 // --- What is copied ------------------------------------------------------------------------------
@@ -57,8 +62,7 @@ void SlotDepartures::Choose(const ShardAssignment& assigned, Instant now) {
   std::erase_if(streams_.slots(), [&](const auto& departure) {
     const auto entry = ledger.Find(departure.first);
     return !entry || entry->peer != departure.second.to ||
-           (entry->state == SlotLedger::State::kLeaving &&
-            !targets_.Judge(assigned, entry->peer).has_slots);
+           (entry->state == SlotLedger::State::kLeaving && !Lives(assigned, entry->peer));
   });
   if (std::exchange(lost_link_, false)) PutOffExcess();
   for (const SlotId slot : ledger.handed_off()) {
@@ -68,24 +72,20 @@ void SlotDepartures::Choose(const ShardAssignment& assigned, Instant now) {
     const SlotLedger::Entry entry = *ledger.Find(slot);
     found->second.to = entry.peer;
     found->second.number = entry.number;
-    // The first slot of a shard goes without pieces, and so without its requests.
-    const bool first =
-        !targets_.Judge(assigned, entry.peer).has_slots || assigned.ShardOf(slot) == entry.peer;
-    found->second.empty = first || !copy_->machine().requests().Has(slot) ? IsEmpty(slot) : false;
+    found->second.empty = copy_->machine().requests().Has(slot) ? false : IsEmpty(slot);
   }
   // Those that wait for a lost shard may be many, so they are not looked at each time.
   const auto before = std::make_pair(streams_.slots().size(), ledger.leaving().size());
   if (before == chose_ && now - chose_at_ < Service::kTick) return;
   chose_at_ = now;
-  const auto awaited = std::ranges::count_if(ledger.handed_off(), [&](SlotId slot) {
-    return targets_.Judge(assigned, ledger.Find(slot)->peer).lives;
-  });
+  const auto awaited = std::ranges::count_if(
+      ledger.handed_off(), [&](SlotId slot) { return Lives(assigned, ledger.Find(slot)->peer); });
   size_t room = window_.Room(streams_.slots().size() - ledger.handed_off().size(),
                              static_cast<size_t>(awaited));
   for (const SlotId slot : ledger.leaving()) {
     if (room == 0) break;
     const SlotLedger::Entry entry = *ledger.Find(slot);
-    if (!targets_.Judge(assigned, entry.peer).has_slots) continue;
+    if (!Lives(assigned, entry.peer)) continue;
     const auto [found, added] = streams_.slots().try_emplace(slot);
     if (!added) continue;
     found->second.to = entry.peer;
@@ -94,7 +94,6 @@ void SlotDepartures::Choose(const ShardAssignment& assigned, Instant now) {
     --room;
   }
   chose_ = {streams_.slots().size(), ledger.leaving().size()};
-  BeginShard(assigned, now);
 }
 
 // A target with too many arrivals hangs up. It has the first slots already, so those get through
@@ -108,25 +107,6 @@ void SlotDepartures::PutOffExcess() {
   });
 }
 
-// A shard without slots has no log yet that could take anything. It begins with a slot in which
-// there is nothing to lose.
-void SlotDepartures::BeginShard(const ShardAssignment& assigned, Instant now) {
-  const auto slot = NextEmpty(assigned, now);
-  if (!slot || !MayLeave(assigned, *slot)) return;
-  const Peer* peer = targets_.Reach(assigned, copy_->ledger().Find(*slot)->peer, now);
-  if (peer == nullptr || !IsMarked(assigned, *slot, peer->node, now) || !released_(*slot)) return;
-  records_->Write(Record::Kind::kHandOff, *slot, EncodeMove(0));
-}
-
-bool SlotDepartures::MayBegin(const ShardAssignment& assigned, const ShardId& to, Instant now) {
-  const MoveTargets::Target& target = targets_.Judge(assigned, to);
-  if (!target.lives || target.has_slots || target.copies < LeastCopies(assigned)) return false;
-  const bool begins = std::ranges::any_of(streams_.slots(), [&](const auto& other) {
-    return other.second.to == to && other.second.empty.value_or(false);
-  });
-  return !begins && targets_.Reach(assigned, to, now) != nullptr;
-}
-
 std::optional<bool> SlotDepartures::IsEmpty(SlotId slot) {
   SlotPieces pieces = copy_->machine().Copy(slot);
   const absl::StatusOr<SlotPiece> first = copy_->machine().NextOf(slot, pieces);
@@ -134,36 +114,7 @@ std::optional<bool> SlotDepartures::IsEmpty(SlotId slot) {
   return first->data.empty() || first->of_requests;
 }
 
-// Only a copy shows whether a slot is empty, so this looks into a few, and goes on later.
-std::optional<SlotId> SlotDepartures::NextEmpty(const ShardAssignment& assigned, Instant now) {
-  if (now - looked_at_ < Service::kTick) return std::nullopt;
-  looked_at_ = now;
-  const SlotLedger& ledger = copy_->ledger();
-  for (size_t left = std::min(ledger.leaving().size(), kMostLooks); left > 0; --left) {
-    auto slot = ledger.leaving().lower_bound(look_from_);
-    if (slot == ledger.leaving().end()) slot = ledger.leaving().begin();
-    look_from_ = *slot;
-    if (MayBegin(assigned, ledger.Find(*slot)->peer, now) && IsEmpty(*slot).value_or(false))
-      return *slot;
-    ++look_from_.value;
-  }
-  return std::nullopt;
-}
-
 // --- What is said of it --------------------------------------------------------------------------
-
-bool SlotDepartures::IsMarked(const ShardAssignment& assigned, SlotId slot, const NodeId& target,
-                              Instant now) {
-  if (assigned.PeerOf(slot) == target) return true;
-  const auto [asked, first] = marked_at_.try_emplace(slot, now);
-  if (!first && now - asked->second < MoveTargets::kRepeat) return false;
-  asked->second = now;
-  if (effects_->mark.empty() || effects_->mark.back().second != target) {
-    effects_->mark.emplace_back(SlotSet(), target);
-  }
-  effects_->mark.back().first.Add(slot);
-  return false;
-}
 
 void SlotDepartures::Offer(SlotId slot, SlotStream& departure, const ShardAssignment& assigned,
                            Instant now) {
@@ -176,14 +127,13 @@ void SlotDepartures::Offer(SlotId slot, SlotStream& departure, const ShardAssign
   const bool complete = stage == Stage::kEmpty || stage == Stage::kComplete;
   if (now < departure.again && (!complete || departure.complete)) return;
   Peer* peer = targets_.Reach(assigned, departure.to, now);
-  // Only an owner can mark a slot. If the target has claimed it already, its answer was lost.
-  const bool ours = assigned.slots.Contains(slot);
-  if (peer == nullptr || (recorded_ && !targets_.Judge(assigned, departure.to).lives)) return;
+  if (peer == nullptr || !Lives(assigned, departure.to)) return;
   // The offer makes the target give up the move before, so a failover must not bring that back.
-  if (recorded_ && stage == Stage::kPlanned && departure.number > 1 && !records_->IsSafe(slot))
+  if (stage == Stage::kPlanned && departure.number > 1 && !records_->IsSafe(slot)) return;
+  // If the target has claimed the slot already, its answer was lost.
+  if (assigned.slots.Contains(slot) && copy_->ledger().handed_off().contains(slot) &&
+      assigned.TargetOf(slot) != peer->node)
     return;
-  const bool needs_mark = ours && (!recorded_ || copy_->ledger().handed_off().contains(slot));
-  if (needs_mark && !IsMarked(assigned, slot, peer->node, now)) return;
   departure.again = now + MoveTargets::kRepeat;
   departure.complete = complete;
   peer->asked = true;
@@ -198,32 +148,18 @@ void SlotDepartures::OnHas(LinkId link, const HasMessage& has) {
   Peer* peer = targets_.Find(link, &shard);
   if (peer == nullptr) return;
   peer->asked = false;
-  if (has.at.offset == 0 && has.at.term != Epoch{}) return recalls_.OnAnswer(shard, has);
   const auto found = streams_.slots().find(has.slot);
   if (found == streams_.slots().end() || found->second.to != shard) return;
   SlotStream& departure = found->second;
   if (departure.step != SlotStream::Step::kAsks) return;
   const bool fenced = has.number + 1 >= departure.number;
-  if (recorded_ && !fenced && copy_->ledger().leaving().contains(has.slot)) return;
+  if (!fenced && copy_->ledger().leaving().contains(has.slot)) return;
   if (has.number >= departure.number && copy_->ledger().leaving().contains(has.slot)) {
     departure.number = has.number + 1;
   } else if (streams_.Resume(has.slot, departure, has.at)) {
     return;
   }
   departure.step = SlotStream::Step::kCopies;
-}
-
-bool SlotDepartures::MayLeave(const ShardAssignment& assigned, SlotId slot) const {
-  // The record would not become safe, and nobody would serve the slot.
-  if (assigned.copies->state == ShardCopies::State::kTooFew) return false;
-  const SlotLedger& ledger = copy_->ledger();
-  // Without a slot this shard has no log for those that are on their way here.
-  SlotSet unclaimed = ledger.taken();
-  unclaimed.Remove(assigned.slots);
-  if (ledger.arriving().empty() && unclaimed.Empty()) return true;
-  SlotSet others = assigned.slots;
-  others.Remove(slot);
-  return ledger.HasOneOf(others);
 }
 
 // The targets have not heard yet that these slots were handed off, and will not while copies are
@@ -268,20 +204,17 @@ void SlotDepartures::HandOff(const ShardAssignment& assigned, Instant now) {
     if (batch.asks || !ledger.leaving().contains(slot)) continue;
     const Peer* found = targets_.Of(departure.to);
     if (found == nullptr || found->state != Peer::State::kUp) continue;
-    // With a record, the mark lets the target take the slot; see SlotArrivals::FenceEarlierMoves.
-    if (recorded_ && departure.step == SlotStream::Step::kAsks) continue;
+    // The export lets the target take the slot; see SlotArrivals::FenceEarlierMoves.
+    if (departure.step == SlotStream::Step::kAsks) continue;
     const Peer& peer = *found;
-    const bool marked = IsMarked(assigned, slot, peer.node, now);
+    if (assigned.TargetOf(slot) != peer.node) continue;
     const bool whole = departure.IsWholeAt(peer);
     const bool nearly = whole && departure.changes.size() <= kFewChanges &&
                         departure.change_bytes <= kFewChangeBytes;
-    // From then on the target keeps a slot, and with that its log.
     const bool begun = peer.confirmed() >= departure.begun_with;
-    if (!marked || !(nearly || (begun && departure.change_bytes > kMostChangeBytes))) continue;
+    if (!nearly && !(begun && departure.change_bytes > kMostChangeBytes)) continue;
     if (batch.copies || batch.weight + departure.Weight() > MoveWindow::kMostWeight) continue;
-    if (targets_.Judge(assigned, departure.to).copies < LeastCopies(assigned) ||
-        !MayLeave(assigned, slot))
-      continue;
+    if (!HasEnoughCopies(assigned, departure.to)) continue;
     batch.weight += departure.Weight();
     if (released_(slot))
       records_->Write(Record::Kind::kHandOff, slot, EncodeMove(departure.number));
@@ -295,11 +228,7 @@ void SlotDepartures::OnTaken(LinkId link, const TakenMessage& taken) {
   if (!known || known->number != taken.number || known->state != SlotLedger::State::kHandedOff) {
     return;
   }
-  if (recorded_) {
-    taken_[taken.slot] = taken.number;
-    return;
-  }
-  Drop(taken.slot, taken.number);
+  taken_[taken.slot] = taken.number;
 }
 
 // The target's word alone does not make this shard drop the data.
@@ -307,7 +236,7 @@ void SlotDepartures::DropTaken(const ShardAssignment& assigned) {
   std::erase_if(taken_, [&](const auto& taken) {
     const auto [slot, number] = taken;
     if (!copy_->ledger().handed_off().contains(slot)) return true;
-    if (EndsByRecord(assigned, slot)) return false;
+    if (assigned.slots.Contains(slot)) return false;
     Drop(slot, number);
     return true;
   });
@@ -320,26 +249,18 @@ void SlotDepartures::DropAbandoned(const ShardAssignment& assigned) {
   std::vector<SlotId> abandoned;
   for (const SlotId slot : ledger.handed_off()) {
     if (assigned.ShardOf(slot) == assigned.self.shard) continue;
-    if (!assigned.PrimaryOf(ledger.Find(slot)->peer)) abandoned.push_back(slot);
+    if (assigned.FindRelative(ledger.Find(slot)->peer) == nullptr) abandoned.push_back(slot);
   }
   for (const SlotId slot : abandoned) Drop(slot, ledger.Find(slot)->number);
 }
 
-// The slot is served again once the record no longer exports it, and moves when its target is back.
-void SlotDepartures::CallOff(const ShardAssignment& assigned, Instant now) {
+// The slot is served again once the metadata no longer exports it.
+void SlotDepartures::CallOff(const ShardAssignment& assigned) {
   std::vector<SlotId> called_off;
   for (const SlotId slot : copy_->ledger().handed_off()) {
-    const ShardId target = copy_->ledger().Find(slot)->peer;
-    // In a split, the controller replaces a primary that is cut off from the target instead.
-    const bool cut_off = !assigned.permanent && targets_.IsOutOfReach(target, now);
-    if ((targets_.Judge(assigned, target).lives && !cut_off) || !EndsByRecord(assigned, slot))
-      continue;
-    // A request for the mark may not show in the assignment yet.
-    if (marked_at_.erase(slot) > 0 || assigned.PeerOf(slot)) {
-      effects_->unmark.push_back(slot);
-    } else if (!assigned.exporting.Contains(slot)) {
+    if (assigned.slots.Contains(slot) && !assigned.Exports(slot) &&
+        !Lives(assigned, copy_->ledger().Find(slot)->peer))
       called_off.push_back(slot);
-    }
   }
   for (const SlotId slot : called_off) BeginAnew(slot);
 }

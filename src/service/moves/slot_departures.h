@@ -17,7 +17,6 @@
 #include "service/moves/move_effects.h"
 #include "service/moves/move_records.h"
 #include "service/moves/move_window.h"
-#include "service/moves/slot_recalls.h"
 #include "service/moves/slot_streams.h"
 #include "service/replication/assignment.h"
 #include "service/replication/message.h"
@@ -32,11 +31,10 @@ class SlotDepartures {
  public:
   // See SlotMoves.
   SlotDepartures(ShardCopy* copy, MoveRecords* records, MoveEffects* effects,
-                 std::function<LinkId()> new_link, int min_copies, absl::Duration copy_timeout)
+                 std::function<LinkId()> new_link, absl::Duration copy_timeout)
       : copy_(copy),
         records_(records),
         effects_(effects),
-        min_copies_(min_copies),
         targets_(
             effects, std::move(new_link),
             [this](const ShardId& shard) {
@@ -60,69 +58,48 @@ class SlotDepartures {
     answered_ = targets_.OnConfirm(link, confirm, now) || answered_;
   }
   void OnTaken(LinkId link, const TakenMessage& taken);
-  // Asks all other shards whether they have the slots that were handed off to a shard without a
-  // living node, and keeps those that nobody has. Returns the slots that it asks for.
-  SlotSet TakeBack(const ShardAssignment& assigned) { return recalls_.TakeBack(assigned); }
 
   // Whether slots that were handed off wait for a living target that has said nothing since the
   // last call.
   bool TakeStall(const ShardAssignment& assigned, Instant now);
-  void CheckInvariants() const {
-    streams_.CheckInvariants();
-    recalls_.CheckInvariants();
-  }
+  void CheckInvariants() const { streams_.CheckInvariants(); }
 
  private:
   using Peer = MoveTargets::Peer;
 
-  bool IsMarked(const ShardAssignment& assigned, SlotId slot, const NodeId& target, Instant now);
   void Choose(const ShardAssignment& assigned, Instant now);
   void PutOffExcess();
-  void BeginShard(const ShardAssignment& assigned, Instant now);
-  bool MayBegin(const ShardAssignment& assigned, const ShardId& to, Instant now);
-  // Of the slots that are to go to shards without slots, one without data.
-  std::optional<SlotId> NextEmpty(const ShardAssignment& assigned, Instant now);
   // Whether the state machine has nothing in the slot. No value: the copy has failed.
   std::optional<bool> IsEmpty(SlotId slot);
   void Offer(SlotId slot, SlotStream& departure, const ShardAssignment& assigned, Instant now);
   void HandOff(const ShardAssignment& assigned, Instant now);
-  // What keeps the slots for one shard from being marked or handed off.
+  // What keeps the slots for one shard from being handed off.
   struct Batch {
     bool asks = false, copies = false;  // Some slot does, and the others wait for it.
     size_t weight = 0;                  // Of those that were handed off.
   };
   std::map<ShardId, Batch> Batches(Instant now) const;
-  bool MayLeave(const ShardAssignment& assigned, SlotId slot) const;
-  int LeastCopies(const ShardAssignment& assigned) const {
-    return assigned.recorded_min_copies.value_or(min_copies_);
-  }
   void ServeAgain();
   // Serves a slot again that was handed off, and plans its move anew.
   void BeginAnew(SlotId slot);
   void Drop(SlotId slot, uint64_t number);
   void DropTaken(const ShardAssignment& assigned);
   void DropAbandoned(const ShardAssignment& assigned);
-  void CallOff(const ShardAssignment& assigned, Instant now);
+  void CallOff(const ShardAssignment& assigned);
 
   ShardCopy* copy_;
   MoveRecords* records_;
   MoveEffects* effects_;
-  const int min_copies_;  // Without a record.
   MoveWindow window_;
   std::function<bool(SlotId)> released_ = [](SlotId) { return true; };
   MoveTargets targets_;
   SlotStreams streams_{copy_, records_, effects_, &targets_, &window_};
-  SlotRecalls recalls_{copy_, records_, effects_, &targets_};
-  std::map<SlotId, Instant> marked_at_;
   // When slots were chosen last, how many were copied then, and how many were to leave.
   Instant chose_at_ = Instant::InfinitePast();
   std::pair<size_t, size_t> chose_;
-  SlotId look_from_;  // See NextEmpty().
-  Instant looked_at_ = Instant::InfinitePast();
   std::optional<Instant> target_failed_since_;  // Without a break, by TakeStall().
   bool answered_ = false;
   bool lost_link_ = false;  // Since slots were chosen last.
-  bool recorded_ = false;   // The cluster keeps a record.
   std::map<SlotId, uint64_t>
       taken_;  // By the word of their targets, in the moves of these numbers.
 };

@@ -29,13 +29,12 @@ namespace clusterkit {
 // Thread-compatible. What is to be done gathers in here until Take().
 class SlotMoves {
  public:
-  // `copy` outlives this, and leads. `new_link`: an id for a link that is dialled. `min_copies`:
-  // with fewer a shard can take no slot. `copy_timeout`: for so long a shard may wait for a copy of
-  // its own that hangs. See Options.
-  SlotMoves(ShardCopy* copy, std::function<LinkId()> new_link, int min_copies = 1,
+  // `copy` outlives this, and leads. `new_link`: an id for a link that is dialled. `copy_timeout`:
+  // for so long a shard may wait for a copy of its own that hangs. See Options.
+  SlotMoves(ShardCopy* copy, std::function<LinkId()> new_link,
             absl::Duration copy_timeout = absl::Seconds(2))
       : records_(copy),
-        departures(copy, &records_, &effects_, std::move(new_link), min_copies, copy_timeout),
+        departures(copy, &records_, &effects_, std::move(new_link), copy_timeout),
         arrivals(copy, &records_, &effects_) {}
   SlotMoves(const SlotMoves&) = delete;
   SlotMoves& operator=(const SlotMoves&) = delete;

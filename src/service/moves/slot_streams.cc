@@ -52,12 +52,6 @@ void SlotStreams::Send(const ShardAssignment& assigned, Instant now) {
   targets_->FlushAll();
 }
 
-uint64_t SlotStreams::bytes_copied() const {
-  uint64_t bytes = 0;
-  for (const auto& [slot, departure] : departures_) bytes += departure.bytes;
-  return bytes;
-}
-
 size_t SlotStreams::bytes_waiting() const {
   size_t bytes = 0;
   for (const auto& [slot, departure] : departures_) bytes += departure.change_bytes;
@@ -127,7 +121,6 @@ void SlotStreams::Stay(SlotId slot) {
   SlotSet stays;
   stays.Add(slot);
   copy_->Write(Record::Kind::kPlan, slot, EncodePlan(stays, ShardId()));
-  effects_->unmark.push_back(slot);
 }
 
 // What a tick allows is not saved up for later ones.

@@ -77,8 +77,6 @@ class SlotStreams {
   bool Resume(SlotId slot, SlotStream& departure, const Position& at);
   void RestartAllFor(const ShardId& shard);
 
-  // Of slots that have not been taken yet.
-  uint64_t bytes_copied() const;
   // Of changes that are still to be sent.
   size_t bytes_waiting() const;
   void CheckInvariants() const;

@@ -3,16 +3,18 @@
 #ifndef CLUSTERKIT_SRC_SERVICE_REPLICATION_ASSIGNMENT_H_
 #define CLUSTERKIT_SRC_SERVICE_REPLICATION_ASSIGNMENT_H_
 
+#include <algorithm>
 #include <cstdint>
 #include <memory>
 #include <optional>
-#include <set>
+#include <vector>
 
 #include "clusterkit/cluster_view.h"
 #include "clusterkit/copy_set.h"
 #include "clusterkit/slot.h"
 #include "clusterkit/time.h"
 #include "engine/shard/members.h"
+#include "model/record_content.h"
 
 namespace clusterkit {
 
@@ -30,50 +32,48 @@ struct Leadership {
   uint64_t elections = 0;   // Counts the wins, because a reset node may win a term number again.
   uint64_t followings = 0;  // Grows whenever the replica is to follow another primary.
   uint64_t pause = 0;       // Not 0: writes wait for a handover. See WritePauseChanged.
-  absl::Duration pause_lasts = absl::InfiniteDuration();  // The limit of that pause.
-  bool awaited = false;  // The replica is to take over as soon as it has everything.
   friend bool operator==(const Leadership&, const Leadership&) = default;
 };
 
-// NodeAssignment derives this from the view of a node with one shard, and RowAssignment from the
-// shard's row in the metadata. Immutable, but for the lease, which grows.
-class ShardAssignment : public ShardMembers {
- public:
-  virtual ~ShardAssignment() = default;
-
-  // --- The lease: see ClusterView ----------------------------------------------------------------
-  virtual Instant serve_until() const = 0;
-  virtual Instant safe_until() const = 0;
-  virtual Instant reads_until() const = 0;
-
-  // --- Other shards, as far as slots may move between them and this one --------------------------
-  struct Primary {
-    NodeId id;
-    Endpoint address;  // To be dialled. Empty: not known yet.
-    Health health = Health::kFail;
-    bool has_slots = false;
+// What the cluster metadata says of one replica. Immutable, but for the lease, which grows.
+struct ShardAssignment : ShardMembers {
+  // This shard, or one with which its slots may move: its parent or a child.
+  struct Relative {
+    ShardId shard;
+    SlotRuns slots;
+    NodeId primary;
+    Endpoint address;               // At which that replica is dialled. Empty: not known yet.
+    Health health = Health::kFail;  // Of that replica.
+    bool lives = false;             // Not all replicas have failed.
+    int online = 0;                 // Replicas.
   };
-  // The replica that owns the shard's slots, or is about to receive its first one.
-  virtual std::optional<Primary> PrimaryOf(const ShardId& shard) const = 0;
-  struct Census {
-    bool lives = false;  // Not all replicas have failed.
-    int online = 0;
-  };
-  virtual Census CensusOf(const ShardId& shard) const = 0;
-  // All other shards that have data and a replica that has not failed. Empty: that is not known.
-  virtual std::optional<std::set<ShardId>> LivingShards() const = 0;
-  virtual std::optional<ShardId> ShardOf(SlotId slot) const = 0;
-  // Where clients reach the owner of the slot.
-  virtual std::optional<Endpoint> ServerOf(SlotId slot) const = 0;
-  // The primary at the other end, if the cluster shows that the slot moves.
-  virtual std::optional<NodeId> PeerOf(SlotId slot) const = 0;
+
+  // The caller then sets `version`, `leadership` and `copies`. `view` is the node's. REQUIRES: its
+  // metadata has a replica of `shard` at that node.
+  static ShardAssignment OfRow(std::shared_ptr<const ClusterView> view, const ShardId& shard,
+                               int min_copies, bool misses_data);
+
+  // See ClusterView for these three.
+  Instant serve_until() const { return lease->until(); }
+  Instant safe_until() const { return lease->safe_until(); }
+  Instant reads_until() const { return lease->reads_until(); }
+
+  const Relative* FindRelative(const ShardId& shard) const;  // Null: it is none, or is gone.
+  std::optional<ShardId> ShardOf(SlotId slot) const;         // Empty: no relative has the slot.
+  // Where clients reach the owner of the slot, whichever shard that is.
+  std::optional<Endpoint> ServerOf(SlotId slot) const;
+  bool Exports(SlotId slot) const {
+    return std::ranges::any_of(exports,
+                               [slot](const auto& one) { return one.slots.Contains(slot); });
+  }
+  // The primary that may claim such a slot.
+  std::optional<NodeId> TargetOf(SlotId slot) const;
 
   // No write waits for another copy.
   bool CommitsAlone() const {
     return copies->state == ShardCopies::State::kOff ||
            (copies->state == ShardCopies::State::kReady && copies->must_have.size() <= 1);
   }
-  bool recorded() const { return recorded_min_copies.has_value(); }
 
   uint64_t version = 0;  // Grows with each change of anything but `leadership`.
   Leadership leadership;
@@ -81,15 +81,13 @@ class ShardAssignment : public ShardMembers {
   SlotSet slots;                              // That this replica owns, as the primary.
   int slot_count = 0;
   uint64_t token = 0;                       // For slots that the primary gains now.
-  std::shared_ptr<const ServeLease> lease;  // Behind the three functions above.
-  SlotSet exporting;                        // The metadata lets other shards claim these.
-  // The shard has a primary, a log and an in-sync set even without slots.
-  bool permanent = false;
-  std::optional<uint64_t> backup;  // See record::Row::BackupToLoad().
-  bool alone = false;              // No other node is known.
+  std::shared_ptr<const ServeLease> lease;  // Never null.
+  std::vector<Relative> relatives;
+  std::vector<record::Export> exports;  // The metadata lets other shards claim these slots.
+  std::optional<uint64_t> backup;       // See record::Row::BackupToLoad().
   bool data_missing = false;
-  // What requests may do. Otherwise they wait.
-  enum class Access : uint8_t { kNone, kStaleReads, kAll } access = Access::kNone;
+  bool open = false;  // The shard's primary has not failed. Otherwise requests wait.
+  std::shared_ptr<const ClusterView> view;  // For ServerOf().
 };
 
 }  // namespace clusterkit

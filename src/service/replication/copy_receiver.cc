@@ -21,7 +21,7 @@ constexpr size_t kMostInboxBytes = size_t{128} << 20;
 }  // namespace
 
 FollowMessage CopyReceiver::Request(const NodeId& node) const {
-  FollowMessage follow{node, copy_->Ends(), kStreamVersion};
+  FollowMessage follow{node, copy_->Ends()};
   follow.copy = copy_->number();
   follow.committed = copy_->log().committed();
   if (copy_->comparison().distrusted()) return follow;
@@ -107,7 +107,7 @@ absl::StatusOr<bool> CopyReceiver::On(const ResumeMessage& resume) {
   if (begun_ || !copy_->GoBack(resume.offset)) {
     return absl::FailedPreconditionError(absl::StrCat("cannot go on from entry ", resume.offset));
   }
-  if (resume.version > 0) verified_at_ = resume.end;
+  verified_at_ = resume.end;
   return begun_ = true;
 }
 
@@ -116,7 +116,7 @@ absl::StatusOr<bool> CopyReceiver::On(const ReplaceMessage& replace) {
   if (begun_) return absl::InvalidArgumentError("a copy begins in the middle of the stream");
   SlotLedger ledger;
   if (!ledger.Decode(replace.ledger)) return absl::InvalidArgumentError("malformed slot ledger");
-  TermHistory history = replace.version > 0 ? replace.history : TermHistory::EndingAt(replace.at);
+  TermHistory history = replace.history;
   SlotSet left_out = copy_->snapshot().missing();
   left_out.Remove(replace.slots);
   if (history.end() != replace.at || replace.at.offset == 0 || replace.at.offset > kMostOffset ||
@@ -204,7 +204,7 @@ absl::StatusOr<bool> CopyReceiver::On(RecordsMessage& records) {
     probe_ = records.probe;
     probe_offset_ = records.safe;
   }
-  // A leader of version 0 does not tell where its log ends.
+  // A stream that has begun with a snapshot has not told where the leader's log ends.
   if (!verified_at_ && safe_ > 0) verified_at_ = safe_;
   return true;
 }

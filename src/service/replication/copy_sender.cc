@@ -123,8 +123,6 @@ void CopySender::OnFollow(LinkId link, const FollowMessage& follow, Instant now)
   std::optional<Position> shared = copy_->log().LastShared(follow.ends);
   // All copies that were adopted amid a snapshot begin at one such position, whatever their data.
   if (shared && shared->term == Epoch{} && shared->offset > 0) shared.reset();
-  if (shared && follow.version < 2 && shared->offset < copy_->machine().failed().last_marked())
-    shared.reset();
   const SlotSet slots = shared ? SlotSet() : SlotsToSend(follow);
   const bool has_data = !follow.ends.empty() && follow.ends.front() != Position();
   if (WouldFail(slots, has_data, now)) return HangUp(link);
@@ -133,7 +131,6 @@ void CopySender::OnFollow(LinkId link, const FollowMessage& follow, Instant now)
   }
   Replica& replica = replicas_[link];
   replica.node = follow.node;
-  replica.version = std::min(follow.version, kStreamVersion);
   replica.began = replica.heard = replica.advanced = now;
   if (advanced_ == Instant::InfinitePast()) advanced_ = now;
   // A confirmation of nothing may be as old as this request, which may have waited for long.
@@ -142,13 +139,13 @@ void CopySender::OnFollow(LinkId link, const FollowMessage& follow, Instant now)
   replica.first_sync = shared ? std::min(shared->offset + 1, end.offset) : end.offset;
   if (shared) {
     replica.next = shared->offset + 1;
-    Send(link, replica, ResumeMessage{term_, shared->offset, replica.version, end.offset});
+    Send(link, replica, ResumeMessage{term_, shared->offset, end.offset});
   } else {
     replica.next = end.offset + 1;
     if (!slots.Empty()) replica.snapshot = Replica::Snapshot{slots, NextSlotOf(slots, 0)};
     Send(link, replica,
-         ReplaceMessage{term_, end, copy_->ledger().Encode(), replica.version,
-                        copy_->log().history(), slots, copy_->loading()});
+         ReplaceMessage{term_, end, copy_->ledger().Encode(), copy_->log().history(), slots,
+                        copy_->loading()});
   }
   replica.skipped = replica.next - 1;
 }
@@ -192,9 +189,7 @@ void CopySender::FeedOne(LinkId link, Replica& replica, const Turn& turn) {
   const CopyLog& log = copy_->log();
   while (copy_->health().ok()) {
     if (replica.next <= log.before().offset) return HangUp(link);
-    // A replica of version 0 would drop records that come in the middle of their slot.
-    const bool takes_records = replica.version > 0 || !replica.amid_slot();
-    if (replica.next <= log.end().offset && takes_records && HasRoom(replica)) {
+    if (replica.next <= log.end().offset && HasRoom(replica)) {
       SendRecords(link, replica);
     } else if (MaySendSlots(replica) && !turn.Over()) {
       if (!SendSlots(link, replica, turn)) return HangUp(link);
@@ -342,7 +337,7 @@ uint64_t CopySender::DigestOfCopies() const {
 
 void CopySender::OnQueueMoved(Instant at) {
   if (std::exchange(queue_moved_at_, at) == at) return;
-  for (auto& [link, replica] : replicas_) replica.queue_due = replica.version >= 2;
+  for (auto& [link, replica] : replicas_) replica.queue_due = true;
 }
 
 void CopySender::Tick(Instant now, uint64_t time, bool compares) {
@@ -350,10 +345,8 @@ void CopySender::Tick(Instant now, uint64_t time, bool compares) {
   // What a tick allows is not saved up for later ones.
   for (auto& [link, replica] : replicas_) {
     replica.CheckInvariants(copy_->log().end().offset, round_);
-    if (replica.version >= 2) {
-      replica.time_due = time;
-      replica.echo_due = replica.stamp;
-    }
+    replica.time_due = time;
+    replica.echo_due = replica.stamp;
     if (auto& snapshot = replica.snapshot)
       snapshot->debt = std::max(snapshot->debt, 0.0) - rate_ * absl::ToDoubleSeconds(passed);
   }
@@ -390,11 +383,6 @@ std::vector<ConfirmedCopy> CopySender::Confirmed() const {
 const NodeId* CopySender::NodeAt(LinkId link) const {
   const auto found = replicas_.find(link);
   return found == replicas_.end() ? nullptr : &found->second.node;
-}
-
-bool CopySender::TakesFailedRecords() const {
-  return std::ranges::all_of(replicas_,
-                             [](const auto& entry) { return entry.second.version >= 2; });
 }
 
 // A silent replica may have room again, and this leader may be the one that is cut off. A refusal

@@ -63,7 +63,6 @@ class CopySender {
   void OnFollow(LinkId link, const FollowMessage& follow, Instant now);
   void OnConfirm(LinkId link, const ConfirmMessage& confirm, Instant now);
   void OnLinkDown(LinkId link) { replicas_.erase(link); }
-  bool HasFollowers() const { return !replicas_.empty(); }
   // Queues the messages that are due. Call it after each change of the data, and after each event
   // above. Records fill each replica's window, and snapshots continue until `turn` is over.
   void Feed(const Turn& turn = Turn());
@@ -95,8 +94,6 @@ class CopySender {
   // InfiniteFuture while the replica has confirmed no message.
   // REQUIRES: NodeAt(link).
   Instant ConfirmedAfter(LinkId link) const { return replicas_.at(link).taken_sent_at; }
-  // The release of each replica understands records that are marked RecordHeader::failed.
-  bool TakesFailedRecords() const;
   // Returns the offset up to which each replica among `copies` may have received a snapshot in
   // place of records. None of those replicas need have executed the calls in such records.
   uint64_t SkippedByAll(const std::vector<CopyId>& copies) const;

@@ -36,7 +36,6 @@ struct CopyTrust {
   }
 
   std::optional<AgeProof> age;
-  bool lost = false;       // The node was told that the data of its slots is not here.
   bool diverged = false;   // The leader lacks entries that this copy knows to be committed.
   int yields = 0;          // How often the restarted copy has given way to a further one.
   uint64_t differing = 0;  // The ShardCopy::number() under which a comparison found a difference.

@@ -7,17 +7,10 @@
 
 namespace clusterkit {
 
-// A sole founder and a restored shard may lead before their cluster has its metadata.
-bool EntryClock::WritesHeaders(const ShardAssignment& assigned) const {
-  return assigned.recorded() || copy_.machine().requests().marks().time > 0 ||
-         (assigned.alone && context_.node().options().allow_record);
-}
-
 // The time of entries never goes back. Were it to stand still until the clock reaches a mark that
 // is far ahead, no data would end meanwhile. So it goes on from that mark.
 uint64_t EntryClock::Time(const ShardAssignment& assigned, Instant now) {
   constexpr absl::Duration kLongestStall = absl::Seconds(5);
-  if (!WritesHeaders(assigned)) return 0;
   const uint64_t mark = copy_.machine().requests().marks().time;
   if (!context_.ports().wall_clock) return mark;
   absl::Time time = context_.WallTime(now);

@@ -18,8 +18,6 @@ class EntryClock {
   EntryClock(const ServiceContext& context, const ShardCopy& copy, LeaderNotices& notices)
       : context_(context), copy_(copy), notices_(notices) {}
 
-  // Whether entries may have a header, which nodes of release 0.1 cannot read.
-  bool WritesHeaders(const ShardAssignment& assigned) const;
   // Of the next entry, in microseconds. Zero: entries have no time.
   uint64_t Time(const ShardAssignment& assigned, Instant now);
   // Whether entries have to wait for the clock of a peer.

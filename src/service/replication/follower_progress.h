@@ -103,7 +103,6 @@ struct FollowerProgress {
   }
 
   NodeId node;
-  uint64_t version = 0;  // Of the stream.
   Instant began;
 
   // What was sent.

@@ -89,9 +89,9 @@ void FollowerRole::OnMessage(CopyMessage message, size_t bytes) {
     if (records->copies != 0) upstream_->copies = records->copies;
     // A copy that was made since the dispute began may be a copy of the damage, and proves nothing.
     if (records->outvoted && records->copies == trust_.disputed_among) upstream_->outvoted = true;
-    if (auto& lags = context_.process().lags; lags && records->queue_moved) {
+    if (records->queue_moved) {
       const ShardId& shard = context_.control().assignment()->self.shard;
-      lags->OnQueueMovedAt(record::ReplicaAt(upstream_->leader, shard), context_.Now());
+      context_.lags().OnQueueMovedAt(record::ReplicaAt(upstream_->leader, shard), context_.Now());
     }
   }
   if (!upstream_->receiver.Queue(std::move(message), bytes).ok())
@@ -121,8 +121,6 @@ void FollowerRole::Work(const Turn& turn) {
   if (GivesDataUp())
     return links_.HangUp(upstream_->link);  // The next link begins with a snapshot.
   confirm_due_ = true;
-  if (copy_.whole() && std::exchange(trust_.lost, false))
-    context_.control().ReportDataPresent(true);
   if (upstream_) reads_.OnProgress(upstream_->receiver.proven());
 }
 
@@ -190,7 +188,7 @@ void FollowerRole::Describe(ReplicationStatus& status) const {
   if (!upstream_ || !upstream_->receiver.begun()) return;
   // The link to a silent leader lingers, and the choice of a successor would wait for its end.
   const std::shared_ptr<const ShardAssignment> assigned = context_.Assignment();
-  const auto* leader = assigned->recorded() ? assigned->Find(upstream_->leader) : nullptr;
+  const auto* leader = assigned->Find(upstream_->leader);
   if (leader == nullptr || leader->health != Health::kFail) status.linked_to = upstream_->leader;
 }
 

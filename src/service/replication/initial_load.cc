@@ -18,13 +18,12 @@ constexpr size_t kMostUncommittedBytes = size_t{2} << 20;
 
 }  // namespace
 
-absl::StatusOr<uint64_t> InitialLoad::BackupOfFounding(const ServiceContext& context,
-                                                       bool recorded) {
+absl::StatusOr<uint64_t> InitialLoad::BackupOfFounding(const ServiceContext& context) {
   CLUSTERKIT_RETURN_IF_ERROR(context.options().initial_data.status);
   const uint64_t own = context.options().initial_data.id;
   const std::shared_ptr<const ClusterView> view = context.node().view();
   for (const auto& node : view->nodes()) {
-    const auto theirs = node->details.metadata.find(Service::kInitialData);
+    const auto theirs = node->details.metadata.find(record::kInitialDataKey);
     const bool agrees = theirs == node->details.metadata.end()
                             ? own == 0 || node->health == Health::kFail
                             : theirs->second == absl::StrCat(own);
@@ -33,9 +32,7 @@ absl::StatusOr<uint64_t> InitialLoad::BackupOfFounding(const ServiceContext& con
         "this node does not begin its shard, because it does not have the same backup as ",
         Describe(node->client), ": start all new nodes with the same --restore"));
   }
-  if (own == 0 || recorded) return own;
-  return absl::UnavailableError(
-      "the restore waits until all new nodes have the cluster metadata, which notes the backup");
+  return own;
 }
 
 void InitialLoad::OnCommit(uint64_t commit_index) {

@@ -24,7 +24,7 @@ class InitialLoad {
  public:
   // The backup that a founding's shard is to begin with, or zero, if the metadata does not say. An
   // error: the shard must wait, or the cluster could get only a part of a backup.
-  static absl::StatusOr<uint64_t> BackupOfFounding(const ServiceContext& context, bool recorded);
+  static absl::StatusOr<uint64_t> BackupOfFounding(const ServiceContext& context);
 
   // Both outlive this object, and `copy` leads.
   InitialLoad(ServiceContext& context, ShardCopy& copy) : context_(context), copy_(copy) {}

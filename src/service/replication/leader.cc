@@ -22,9 +22,7 @@ Leader::Leader(ServiceContext& context, PeerLinks& links, Replies& replies, Shar
       trust_(trust),
       sender_(&copy, term, context.silence(),
               CopySender::kMostDeferredBytes / context.process().copies),
-      moves_(
-          &copy, [&links] { return links.NewId(); }, context.node().options().min_copies,
-          context.node().options().CopyTimeout()) {
+      moves_(&copy, [&links] { return links.NewId(); }, context.node().options().CopyTimeout()) {
   rounds_.led_at = began_;
   sender_.OnInSync({});
   sender_.UsePings(links.pings());
@@ -80,12 +78,10 @@ void Leader::OnConfirm(LinkId link, const ConfirmMessage& confirm) {
   if (confirm.probe != 0)
     sender_.OnProbe(link, confirm.probe, /*leased=*/now < context_.Assignment()->reads_until());
   context_.HearTime(*replica, confirm.time, sender_.ConfirmedAfter(link));
-  if (auto& lags = context_.process().lags) {
-    const NodeId node = record::ReplicaAt(*replica, context_.control().assignment()->self.shard);
-    if (const Instant sent = sender_.ConfirmedAfter(link); sent <= now)
-      lags->OnRoundTrip(node, now - sent);
-    if (confirm.held) lags->Excuse(node, now);
-  }
+  const NodeId node = record::ReplicaAt(*replica, context_.control().assignment()->self.shard);
+  if (const Instant sent = sender_.ConfirmedAfter(link); sent <= now)
+    context_.lags().OnRoundTrip(node, now - sent);
+  if (confirm.held) context_.lags().Excuse(node, now);
   copy_.machine().Remember(copy_.machine().failed().Judge(confirm.succeeded));
   if (confirm.copied_more) copy_.machine().Remember(copy_.comparison().last_error());
 }
@@ -174,14 +170,6 @@ void Leader::SendRecords() {
   window_.OnSent(commits_ && copy_.log().end().offset > commit_index_);
 }
 
-// The followers then work on the beginning of a long batch while this node executes the rest. On
-// disk they would only sync more often.
-void Leader::SendEarly() {
-  if (!window_.FillsMessage() || copy_.disk().on_disk()) return;
-  sender_.Feed(Turn::Spent());
-  SendRecords();
-}
-
 // The first in-sync set of a term does not wait for a replica that is a moment late, but the log
 // does, and so does a refusal for lack of space.
 ptrdiff_t Leader::ExpectedFollowers(const ShardAssignment& assigned) const {
@@ -200,11 +188,11 @@ bool Leader::LacksSpace(const ShardAssignment& assigned, Instant now) const {
   if (own + sender_.CountLowOnSpace(assigned.copies->must_have, since) == 0) return false;
   const ptrdiff_t expected = ExpectedFollowers(assigned);
   std::vector<CopyId> copies = assigned.copies->must_have;
-  const auto& lags = context_.process().lags;
   for (const ConfirmedCopy& told : sender_.Confirmed()) {
     const ShardMembers::Replica* replica = assigned.Find(told.copy.node);
-    const bool follows = lags && replica != nullptr && replica->health == Health::kOnline &&
-                         told.offset > 0 && !lags->EvidenceOn(replica->process, now).stalled;
+    const bool follows = replica != nullptr && replica->health == Health::kOnline &&
+                         told.offset > 0 &&
+                         !context_.lags().EvidenceOn(replica->process, now).stalled;
     if (follows && !std::ranges::contains(copies, told.copy.node, &CopyId::node))
       copies.push_back(told.copy);
   }
@@ -238,7 +226,7 @@ void Leader::WatchLag(const ShardAssignment& assigned,
   const Instant now = context_.Now();
   lag_.Advance({copies, assigned.MinCopies(context_.node().options()), copy_.log().end().offset,
                 !HasRoom(), now, context_.process().running.ResumedAt(now)},
-               *context_.process().lags);
+               context_.lags());
 }
 
 bool Leader::AdvanceCommitIndex(const ShardAssignment& assigned) {
@@ -251,7 +239,7 @@ bool Leader::AdvanceCommitIndex(const ShardAssignment& assigned) {
   if (ready && copy_.health().ok()) {
     const std::vector<ConfirmedCopy> confirmed = sender_.Confirmed();
     const auto safe = copies.SafeUpTo(assigned.self.id, copy_.disk().kept(), confirmed).value_or(0);
-    if (context_.process().lags) WatchLag(assigned, confirmed);
+    WatchLag(assigned, confirmed);
     commit_index_ = std::max(commit_index_, safe);
     copy_.log().Commit(commit_index_);
     FailedCalls& failed = copy_.machine().failed();

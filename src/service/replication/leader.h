@@ -66,12 +66,9 @@ class Leader {
   bool in_grace() const { return ticked_at_ < grace_.until; }
   // Sends the messages that the sender has queued for the followers.
   void SendRecords();
-  // Sends the writes so far, if they are enough to be worth messages of their own.
-  void SendEarly();
   // Closes the links, and fails the answers that wait.
   void Stop();
 
-  const EntryClock& clock() const { return clock_; }
   Waiters& waiters() { return waiters_; }
   const Waiters& waiters() const { return waiters_; }
   CopySender& sender() { return sender_; }

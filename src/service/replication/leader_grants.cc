@@ -27,17 +27,12 @@ void LeaderGrants::Advance(const ShardAssignment& assigned) {
   const std::tuple seen(assigned.version, assigned.leadership.pause != 0, grants_.leased());
   if (std::exchange(seen_, seen) == seen && !changed_) return;
   changed_ = false;
-  // The metadata has the base of the tokens, and a founder may lead before it has that.
-  const bool early = !assigned.recorded() && context_.node().options().allow_record;
-  token_ = early ? 0 : assigned.token;
-  SlotSet kept = early ? SlotSet() : assigned.slots;
+  token_ = assigned.token;
+  SlotSet kept = assigned.slots;
   kept.Remove(away_);
   const SlotSet leaving = assigned.leadership.pause != 0 ? kept : Common(kept, leaving_);
   kept.Remove(leaving);
-  absl::Duration patience = handlers.release_timeout;
-  if (assigned.leadership.pause != 0)
-    patience = std::min(patience, assigned.leadership.pause_lasts / 4);
-  grants_.Assign(kept, leaving, token_, now + patience);
+  grants_.Assign(kept, leaving, token_, now + handlers.release_timeout);
   // All waiting writes take a new grant's token together. The grant may end between their commits,
   // and the host's store would refuse a later write with the former token.
   for (Write& write : uncommitted_) {

@@ -26,7 +26,7 @@ bool Leader::Read(Request& request, const ShardAssignment& assigned, bool may_wr
   const bool unknown =
       absl::IsInvalidArgument(answer.status()) || absl::IsUnimplemented(answer.status());
   if (!answer.ok() && !unknown && copy_.health().ok()) {
-    if (assigned.CommitsAlone() || !sender_.TakesFailedRecords()) {
+    if (assigned.CommitsAlone()) {
       if (!FailedCalls::BlamesRequest(answer.status())) copy_.machine().Remember(answer.status());
     } else {
       request.safety = Safety::kSafe;

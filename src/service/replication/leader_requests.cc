@@ -103,8 +103,6 @@ void Leader::Write(Request& request, const ShardAssignment& assigned, uint64_t t
 
 void Leader::OnFailed(SlotId slot, const char* call, const absl::Status& error, bool changes,
                       const ShardAssignment& assigned) {
-  // A follower of release 0.2 would take the entry for the failure of its own copy.
-  if (!sender_.TakesFailedRecords()) return copy_.machine().Remember(error);
   FailedCalls& failed = copy_.machine().failed();
   failed.OnFailed(copy_.log().end().offset, error);
   if (changes) failed.Doubt(slot, copy_.log().end().offset);

@@ -5,6 +5,7 @@
 
 #include "absl/status/status.h"
 #include "absl/strings/str_cat.h"
+#include "base/status_macros.h"
 #include "service/bytes.h"
 #include "service/copy/changed_slots.h"
 
@@ -21,9 +22,8 @@ struct WriteBody {
     out.Id(message.node);
     out.Number(message.ends.size());
     for (const Position& end : message.ends) out.At(end);
-    if (message.version == 0) return;
-    out.Number(message.version);
-    out.Number(message.least_version);
+    out.Number(kStreamVersion);  // The highest.
+    out.Number(kStreamVersion);  // The lowest.
     out.Number(message.copy);
     out.At(message.committed);
     message.history.Write(out);
@@ -51,16 +51,14 @@ struct WriteBody {
   }
   void operator()(const ResumeMessage& message) const {
     out.At({message.term, message.offset});
-    if (message.version == 0) return;
-    out.Number(message.version);
+    out.Number(kStreamVersion);
     out.Number(message.end);
   }
   void operator()(const ReplaceMessage& message) const {
     out.Number(message.term.value);
     out.At(message.at);
     out.Bytes(message.ledger);
-    if (message.version == 0) return;
-    out.Number(message.version);
+    out.Number(kStreamVersion);
     message.history.Write(out);
     out.Bytes(EncodeSlots(message.slots));
     if (message.loading.backup == 0) return;
@@ -132,8 +130,19 @@ struct WriteBody {
   }
 };
 
-// The fields of version 1 follow unless the result is zero.
-uint64_t ReadVersion(BytesReader& in) { return in.rest().empty() ? 0 : in.Number(); }
+absl::Status SenderIsLater() {
+  return absl::FailedPreconditionError(
+      absl::StrCat("a peer needs a later version of the replication stream than ", kStreamVersion,
+                   ", and is refused: upgrade this node"));
+}
+
+// Reads the version that the sender speaks at most. The first version had no mark.
+absl::Status ReadVersion(BytesReader& in) {
+  const uint64_t version = in.rest().empty() ? 0 : in.Number();
+  if (version >= kStreamVersion || !in.ok()) return absl::OkStatus();
+  return absl::FailedPreconditionError(absl::StrCat(
+      "a peer speaks version ", version, " of the replication stream, and is refused: upgrade it"));
+}
 
 SlotSet ReadSlots(BytesReader& in) {
   const std::optional<SlotSet> slots = DecodeSlots(in.Bytes());
@@ -141,27 +150,26 @@ SlotSet ReadSlots(BytesReader& in) {
   return slots.value_or(SlotSet());
 }
 
-void Read(BytesReader& in, FollowMessage& message) {
+absl::Status Read(BytesReader& in, FollowMessage& message) {
   in.Id(message.node);
   for (uint64_t left = in.Count(); left > 0 && in.ok(); --left) message.ends.push_back(in.At());
-  message.version = ReadVersion(in);
-  if (message.version == 0) return;
-  message.least_version = in.Number();
-  if (message.least_version > kStreamVersion) return;  // The rest may have another form.
+  CLUSTERKIT_RETURN_IF_ERROR(ReadVersion(in));
+  if (in.Number() > kStreamVersion) return SenderIsLater();  // The rest may have another form.
   message.copy = in.Number();
   message.committed = in.At();
   message.history = TermHistory::Read(in);
   message.recent_from = in.Number();
   message.recent = ReadSlots(in);
   message.missing = ReadSlots(in);
+  return absl::OkStatus();
 }
-void Read(BytesReader& in, ConfirmMessage& message) {
+absl::Status Read(BytesReader& in, ConfirmMessage& message) {
   message.taken = in.Number();
   message.copy = in.Number();
   const Position at = in.At();
   message.term = at.term;
   message.offset = at.offset;
-  if (in.rest().empty()) return;
+  if (in.rest().empty()) return absl::OkStatus();
   message.succeeded = in.Number();
   message.low_on_space = in.Number() != 0;
   message.time = in.Number(kLatestTime);
@@ -173,27 +181,29 @@ void Read(BytesReader& in, ConfirmMessage& message) {
   if (!in.rest().empty()) message.inquiry = in.Number();
   if (!in.rest().empty()) message.dissent = in.Number();
   if (!in.rest().empty()) message.disputed = in.Slot();
+  return absl::OkStatus();
 }
-void Read(BytesReader& in, ResumeMessage& message) {
+absl::Status Read(BytesReader& in, ResumeMessage& message) {
   const Position at = in.At();
   message.term = at.term;
   message.offset = at.offset;
-  message.version = ReadVersion(in);
-  if (message.version > 0) message.end = in.Number();
+  CLUSTERKIT_RETURN_IF_ERROR(ReadVersion(in));
+  message.end = in.Number();
+  return absl::OkStatus();
 }
-void Read(BytesReader& in, ReplaceMessage& message) {
+absl::Status Read(BytesReader& in, ReplaceMessage& message) {
   message.term.value = in.Number();
   message.at = in.At();
   message.ledger = in.Bytes();
-  message.version = ReadVersion(in);
-  if (message.version == 0) return;
+  CLUSTERKIT_RETURN_IF_ERROR(ReadVersion(in));
   message.history = TermHistory::Read(in);
   message.slots = ReadSlots(in);
-  if (in.rest().empty()) return;
+  if (in.rest().empty()) return absl::OkStatus();
   message.loading.backup = in.Number();
   message.loading.next = in.Slot();
+  return absl::OkStatus();
 }
-void Read(BytesReader& in, SlotsMessage& message) {
+absl::Status Read(BytesReader& in, SlotsMessage& message) {
   message.complete = static_cast<uint32_t>(in.Number(kSlotCount));
   for (uint64_t left = in.Count(); left > 0 && in.ok(); --left) {
     SlotsMessage::Part part;
@@ -204,8 +214,9 @@ void Read(BytesReader& in, SlotsMessage& message) {
     part.data = in.Bytes();
     message.parts.push_back(std::move(part));
   }
+  return absl::OkStatus();
 }
-void Read(BytesReader& in, RecordsMessage& message) {
+absl::Status Read(BytesReader& in, RecordsMessage& message) {
   const Position head = in.At();
   message.term = head.term;
   message.safe = head.offset;
@@ -214,7 +225,7 @@ void Read(BytesReader& in, RecordsMessage& message) {
   for (size_t left = count; left > 0 && in.ok(); --left) in.WholeRecord();
   message.records =
       EncodedRecords::Of(count, std::string(records.substr(0, records.size() - in.rest().size())));
-  if (in.rest().empty()) return;
+  if (in.rest().empty()) return absl::OkStatus();
   message.digests.first = in.Slot();
   message.digests.more = in.Number() != 0;
   message.digests.offset = in.Number();
@@ -229,26 +240,30 @@ void Read(BytesReader& in, RecordsMessage& message) {
   message.outvoted = (flags & kOutvoted) != 0;
   if (!in.rest().empty()) message.digests.inquiry = in.Number();
   if (!in.rest().empty()) message.copies = in.Number();
+  return absl::OkStatus();
 }
 
-void Read(BytesReader& in, OfferMessage& message) {
+absl::Status Read(BytesReader& in, OfferMessage& message) {
   message.slot = in.Slot();
   message.number = in.Number();
   message.stage = static_cast<OfferMessage::Stage>(
-      in.Number(static_cast<uint64_t>(OfferMessage::Stage::kLost)));
+      in.Number(static_cast<uint64_t>(OfferMessage::Stage::kEmpty)));
   message.at = in.At();
   if (!in.rest().empty()) message.marks = in.Marks();
+  return absl::OkStatus();
 }
-void Read(BytesReader& in, HasMessage& message) {
+absl::Status Read(BytesReader& in, HasMessage& message) {
   message.slot = in.Slot();
   message.number = in.Number();
   message.at = in.At();
+  return absl::OkStatus();
 }
-void Read(BytesReader& in, TakenMessage& message) {
+absl::Status Read(BytesReader& in, TakenMessage& message) {
   message.slot = in.Slot();
   message.number = in.Number();
+  return absl::OkStatus();
 }
-void Read(BytesReader& in, PartsMessage& message) {
+absl::Status Read(BytesReader& in, PartsMessage& message) {
   for (uint64_t left = in.Count(); left > 0 && in.ok(); --left) {
     PartsMessage::Part part;
     part.slot = in.Slot();
@@ -259,19 +274,20 @@ void Read(BytesReader& in, PartsMessage& message) {
     part.data = in.Bytes();
     message.parts.push_back(std::move(part));
   }
-  if (in.rest().empty()) return;
+  if (in.rest().empty()) return absl::OkStatus();
   for (PartsMessage::Part& part : message.parts) part.header = in.Header();
+  return absl::OkStatus();
 }
 
 // The kind of a message is its place in the variant.
 template <size_t kKind = 0>
 absl::StatusOr<CopyMessage> ReadKind(uint64_t kind, BytesReader& in) {
   if constexpr (kKind == std::variant_size_v<CopyMessage>) {
-    return absl::UnimplementedError(absl::StrCat("copy message of unknown kind ", kind));
+    return SenderIsLater();
   } else {
     if (kind != kKind) return ReadKind<kKind + 1>(kind, in);
     std::variant_alternative_t<kKind, CopyMessage> message;
-    Read(in, message);
+    CLUSTERKIT_RETURN_IF_ERROR(Read(in, message));
     if (!in.ok()) return absl::InvalidArgumentError(absl::StrCat("copy message ", kind, " is cut"));
     return CopyMessage(std::move(message));
   }

@@ -27,18 +27,13 @@
 
 namespace clusterkit {
 
-// The version of the replication stream. Version 0, that of release 0.1, has no mark. A replica
-// names its version in Follow, and the leader answers in the lower one of the two. From version 1
-// on a snapshot may leave slots out, and records may come between the pieces of a slot. From
-// version 2 on a record may be RecordHeader::failed.
+// The version of the replication stream. A replica names the highest and the lowest that it speaks
+// in Follow, and the leader names the one that it has chosen in its answer.
 inline constexpr uint64_t kStreamVersion = 2;
 
 struct FollowMessage {
   NodeId node;
   std::vector<Position> ends;  // See ShardCopy::Ends().
-  uint64_t version = 0;
-  // From version 1 on:
-  uint64_t least_version = 0;  // The replica speaks no lower one.
   uint64_t copy = 0;           // See CopyId.
   Position committed = {};
   TermHistory history = {};  // Empty: the replica needs all slots.
@@ -73,17 +68,14 @@ struct ConfirmMessage {
 struct ResumeMessage {
   Epoch term;
   uint64_t offset = 0;
-  uint64_t version = 0;
-  uint64_t end = 0;  // From version 1 on: of the leader's log.
+  uint64_t end = 0;  // Of the leader's log.
   friend bool operator==(const ResumeMessage&, const ResumeMessage&) = default;
 };
 // A snapshot begins. The replica is at `at` when `slots` have come; its other slots are so already.
 struct ReplaceMessage {
   Epoch term;
   Position at;
-  std::string ledger;  // See SlotLedger::Encode().
-  uint64_t version = 0;
-  // From version 1 on:
+  std::string ledger;        // See SlotLedger::Encode().
   TermHistory history = {};  // Of the leader. It ends at `at`.
   SlotSet slots = SlotSet::Of({SlotId{0}, SlotId{kSlotCount - 1}});
   Loading loading = {};  // At `at`.
@@ -111,7 +103,7 @@ struct RecordsMessage {
   uint64_t time = 0;         // As in ConfirmMessage.
   uint64_t probe = 0;  // Not zero: `safe` covers all that was acknowledged when this probe came.
   // The last ConfirmMessage::stamp that had come when `time` was read, which bounds the age of that
-  // reading. Zero: none had, or the leader is of release 0.3. ConfirmMessage::taken does the same
+  // reading. Zero: none had. ConfirmMessage::taken does the same
   // for the other direction.
   uint64_t echo = 0;
   bool queue_moved = false;  // Since the last such message. See health::Overload.
@@ -129,9 +121,7 @@ struct OfferMessage {
     kHandedOff = 1,  // No failover can take that back.
     kComplete = 2,   // The target has it as it was at `at`, and that is all: it takes the slot.
     kEmpty = 3,      // It takes the slot, in which there is nothing.
-    kLost = 4,       // The shard that it was handed off to is lost. Who owns it now?
   } stage = Stage::kPlanned;
-  // kLost: names the question, in its term, and has no offset.
   Position at = {};
   Watermarks marks = {};  // Of kEmpty, since no piece brings them.
   friend bool operator==(const OfferMessage&, const OfferMessage&) = default;
@@ -140,7 +130,6 @@ struct HasMessage {
   SlotId slot;
   uint64_t number = 0;  // Of the last move of this slot that the target took part in.
   // The target has the slot as it was then, by the move that was asked for. Zero: it does not.
-  // After kLost: that of the question.
   Position at = {};
   friend bool operator==(const HasMessage&, const HasMessage&) = default;
 };
@@ -173,7 +162,8 @@ using CopyMessage =
 
 // Returns `before`, and behind it the message.
 std::string EncodeCopyMessage(const CopyMessage& message, std::string before = {});
-// InvalidArgument: malformed. Unimplemented: the kind of the message is that of a later version.
+// InvalidArgument: malformed. FailedPrecondition: the sender speaks only other versions, and the
+// message says who is to be upgraded.
 // What a later version adds at the end of a message is skipped.
 absl::StatusOr<CopyMessage> DecodeCopyMessage(std::string_view bytes);
 

@@ -61,7 +61,7 @@ void PeerLinks::OnFrame(LinkId link, std::string_view frame) {
   if (frame[0] == kMoreFollows) return void(pieces_[link] = std::move(pieces));
   const size_t bytes = whole.size();
   absl::StatusOr<CopyMessage> message = DecodeCopyMessage(whole);
-  if (absl::IsUnimplemented(message.status())) return RefuseNewer(link);
+  if (absl::IsFailedPrecondition(message.status())) context_.Say(message.status());
   if (!message.ok()) return HangUp(link);
   receiver_.OnMessage(link, *std::move(message), bytes);
 }
@@ -88,13 +88,6 @@ void PeerLinks::Close(LinkId link) {
 void PeerLinks::HangUp(LinkId link) {
   Close(link);
   OnLinkDown(link, LinkDownCause::kLocal, absl::OkStatus());
-}
-
-void PeerLinks::RefuseNewer(LinkId link) {
-  context_.Say(absl::FailedPreconditionError(
-      absl::StrCat("a peer needs a later version of the replication stream than ", kStreamVersion,
-                   ", and is refused: upgrade this node")));
-  HangUp(link);
 }
 
 void PeerLinks::KeepForNow(LinkId link) {

@@ -43,8 +43,6 @@ class PeerLinks final : public Transport::Handler {
   void Close(LinkId link);
   // Closes the link, and tells the receiver.
   void HangUp(LinkId link);
-  // Tells the program that a peer needs a later release, and hangs up.
-  void RefuseNewer(LinkId link);
 
   // An accepted link is closed after some silence, unless Keep() was called for the link.
   void Keep(LinkId link) { strangers_.erase(link); }

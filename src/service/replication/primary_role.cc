@@ -36,11 +36,6 @@ absl::Status Explain(const CommitWatch::Trouble& trouble) {
         "this node steps down, because a sync of its data does not end while a replica has synced "
         "the same entries: check this node's disk");
   }
-  if (trouble.kind == CommitWatch::Trouble::Kind::kNoLease) {
-    return absl::UnavailableError(
-        "this node steps down, because the voters reach it and it gets no lease: check that it can "
-        "open connections to their bus ports");
-  }
   return absl::UnavailableError(
       "this node steps down, because its in-sync replicas are alive and do not reach it: check the "
       "network and the firewall before this node's port for copies");
@@ -58,14 +53,13 @@ void PrimaryRole::OnElected(const Leadership::Election& election) {
 }
 
 void PrimaryRole::Advance(const ShardAssignment& assigned, bool paused) {
-  const bool has_log = assigned.slot_count > 0 || assigned.permanent;
-  if (assigned.permanent && assigned.data_missing && !successors_ &&
+  if (assigned.data_missing && !successors_ &&
       context_.Now() - began_ >= 2 * context_.node().options().node_timeout) {
     context_.Say(absl::DataLossError(
         "the data here is gone, and no other copy has taken over: start a node that has one, or "
         "give the data up with clusterkit-ctl recover"));
   }
-  if (!has_log || !FitToLead(assigned) || assigned.data_missing || copy_.snapshot().clearing()) {
+  if (!FitToLead(assigned) || assigned.data_missing || copy_.snapshot().clearing()) {
     return StopLeading();
   }
   if (!copy_.whole()) {
@@ -75,7 +69,6 @@ void PrimaryRole::Advance(const ShardAssignment& assigned, bool paused) {
     if (const absl::Status begins = Origin(assigned).status(); !begins.ok())
       return context_.Say(begins);
     copy_.Adopt();
-    if (std::exchange(trust_.lost, false)) context_.control().ReportDataPresent(true);
   }
   if (copy_.partial() && election_ && DropsPart(assigned)) return;
   if (won_ && election_ && assigned.self.term == *won_ &&
@@ -99,28 +92,9 @@ void PrimaryRole::Advance(const ShardAssignment& assigned, bool paused) {
   if (leader_->AdvanceCommitIndex(assigned)) watch_.OnCommit();
   // A successor that is about to be elected must have all entries, and outbid all claims.
   if (paused || copy_.loading().backup != 0) return;
-  TakeFirstSlots(assigned, leader_->moves().arrivals);
   leader_->moves().Advance(assigned, leader_->commit_index(),
                            context_.Now() < assigned.serve_until(), context_.Now());
   if (leader_->grants().changed()) leader_->grants().Advance(assigned);
-}
-
-void PrimaryRole::ClaimFirstSlot(const OfferMessage& offer) {
-  OfferMessage& kept = first_offers_[offer.slot];
-  if (kept.number < offer.number) kept = offer;
-  copy_.machine().Raise(offer.marks);  // For Origin().
-  // The source repeats the offer if the claim fails.
-  context_.control().FinishImport(SlotSet::Of({offer.slot, offer.slot}));
-}
-
-// The log must know the number of a move before the slot moves on. Otherwise a late repeat of the
-// offer would pass for a newer move, and bring the slot back empty.
-void PrimaryRole::TakeFirstSlots(const ShardAssignment& assigned, SlotArrivals& arrivals) {
-  std::erase_if(first_offers_, [&](const auto& claimed) {
-    if (!assigned.slots.Contains(claimed.first)) return false;
-    arrivals.Take(claimed.second);
-    return true;
-  });
 }
 
 bool PrimaryRole::IsTainted(const ShardAssignment& assigned) const {
@@ -147,25 +121,20 @@ bool PrimaryRole::DropsPart(const ShardAssignment& assigned) {
 
 absl::StatusOr<ShardOrigin> PrimaryRole::Origin(const ShardAssignment& assigned) const {
   if (copy_.log().end() != Position() && !copy_.partial()) return ShardOrigin();
-  // A founding gives each shard so many slots at least. A shard that is added later begins with one
-  // slot from each shard that moves slots to it, and a split with none.
+  // A founding gives each shard so many slots at least. A split begins with none.
   constexpr int kFewestFoundingSlots = kSlotCount / Service::Seeds::kMaxExpect;
   const int slots = assigned.slot_count;
   if (slots >= kFewestFoundingSlots) {
     // An empty log wins a clean election only if the shard has never had a committed entry.
     if (assigned.backup) return ShardOrigin{*assigned.backup};
     if (IsTainted(assigned)) return ShardOrigin();
-    CLUSTERKIT_ASSIGN_OR_RETURN(const uint64_t backup,
-                                InitialLoad::BackupOfFounding(context_, assigned.recorded()));
+    CLUSTERKIT_ASSIGN_OR_RETURN(const uint64_t backup, InitialLoad::BackupOfFounding(context_));
     return ShardOrigin{backup};
   }
-  if (slots == 0 || !assigned.recorded()) return ShardOrigin();
-  // If the process that got the offers of those slots has ended since, only the clock can tell
-  // which writes their former shards may have executed.
-  SlotSet unoffered = assigned.slots;
-  for (const auto& [slot, offer] : first_offers_) unoffered.Remove(slot);
+  if (slots == 0) return ShardOrigin();
+  // Only the clock can tell which writes the former shards of these slots may have executed.
   const uint64_t now = MicrosOf(context_.WallTime());
-  if (unoffered.Empty() || now == 0) return ShardOrigin{0, copy_.machine().requests().marks()};
+  if (now == 0) return ShardOrigin{0, copy_.machine().requests().marks()};
   return ShardOrigin{0, {now, std::min(now + 2 * kMostLeadMicros, kLatestTime)}};
 }
 
@@ -181,7 +150,6 @@ void PrimaryRole::End() {
 }
 
 void PrimaryRole::OnFollow(LinkId link, const FollowMessage& follow) {
-  if (follow.least_version > kStreamVersion) return links_.RefuseNewer(link);
   const std::shared_ptr<const ShardAssignment> assigned = context_.Assignment();
   const ShardMembers::Replica& self = assigned->self;
   const ShardMembers::Replica* replica = assigned->Find(follow.node);
@@ -245,21 +213,13 @@ bool PrimaryRole::FitToLead(const ShardAssignment& assigned) {
   if (ChecksRestart()) {
     const Options& options = context_.node().options();
     const bool waited = context_.Now() - since_ >= options.ReportValidity();
-    decision =
-        check_.Judge({assigned, election_->in_sync, copy_.log().end(), assigned.MinCopies(options),
-                      waited, trust_.yields > (successors_ ? 1 : 0)});
-    const bool stuck = decision.kind == Kind::kUnproven || (decision.kind == Kind::kWait && waited);
-    // Only a recovery of a cluster with many shards in a process can end this wait.
-    if (stuck && assigned.permanent) {
-      decision.kind = Kind::kWait;
+    decision = check_.Judge({assigned, election_->in_sync, copy_.log().end(), waited,
+                             trust_.yields > (successors_ ? 1 : 0)});
+    if (decision.kind == Kind::kWait && waited) {
       context_.Say(absl::UnavailableError(
           "this node has restarted, and serves when another in-sync replica has shown that the "
           "data here is current: start the other nodes of its shard, or run clusterkit-ctl recover "
           "if they are gone for good"));
-    } else if (decision.kind == Kind::kWait && waited) {
-      context_.Say(absl::UnavailableError(
-          "this node has restarted, and serves when another in-sync replica has shown that the "
-          "data here is current: start the other nodes of its shard, or add a replica"));
     }
   }
   if (decision.kind == Kind::kDamaged) {
@@ -271,11 +231,6 @@ bool PrimaryRole::FitToLead(const ShardAssignment& assigned) {
     context_.Say(absl::UnavailableError(absl::StrCat(
         "this node steps down, because it has restarted with data up to ",
         PositionText(copy_.log().end()), ", and a replica has ", PositionText(decision.furthest))));
-  } else if (decision.kind == Kind::kUnproven) {
-    context_.Say(
-        absl::UnavailableError("this node leads after its restart without an answer from the other "
-                               "in-sync replicas; if its "
-                               "data went back in time, they will refuse to follow it"));
   }
   if (decision.kind == Kind::kDamaged || decision.kind == Kind::kBehind) {
     trust_.yields += successors_ ? 0 : 1;
@@ -319,7 +274,7 @@ bool PrimaryRole::ReportWork(const ShardAssignment& assigned) {
     context_.process().disk_hung = Instant::InfinitePast();
   }
   work.disk_hung = context_.process().disk_hung;
-  work.overloaded = context_.IsOverloaded();
+  work.overloaded = context_.lags().overloaded();
   std::vector<Instant> heard = {context_.Now()};
   std::vector<CopySender::Progress> replicas;
   const bool fills = FillsReplicas(assigned);
@@ -364,8 +319,7 @@ bool PrimaryRole::ReportWork(const ShardAssignment& assigned) {
 
 void PrimaryRole::WatchCommits() {
   // The controller usually replaces a stalled primary first. But a hung disk may hide that from
-  // this node. And a controller waits for the primary to step down after a recovery, or if it runs
-  // 0.2.
+  // this node. And a controller waits for the primary to step down after a recovery.
   if (ReportWork(*context_.Assignment()) && !watch_.trouble()) return watch_.Rest(context_.Now());
   if (!election_ || (!leader_ && !ChecksRestart() && !watch_.trouble())) return;
   if (successors_ && !watch_.trouble()) return;
@@ -385,7 +339,7 @@ void PrimaryRole::WatchCommits() {
                                    now};
   const std::vector<CopySender::Progress> fed =
       leader_ ? leader_->sender().ProgressOfAll() : std::vector<CopySender::Progress>();
-  std::optional<ShardControl::BusReport> bus;
+  std::optional<std::vector<ShardControl::Contact>> bus;
   for (const ShardMembers::Replica& member : assigned->replicas) {
     if (member.primary != assigned->self.id) continue;
     if (!leader_ && !in_sync.AdmitsCopyAt(member.id)) continue;  // It cannot vouch.
@@ -400,18 +354,14 @@ void PrimaryRole::WatchCommits() {
     const bool matters = replica.may_succeed && member.health != Health::kFail;
     if (matters && watch_.Misses(member.id, options.node_timeout, now)) {
       if (!bus) bus = context_.control().AskBus();
-      for (const ShardControl::BusReport::Contact& contact : bus->contacts) {
+      for (const ShardControl::Contact& contact : *bus) {
         if (contact.replica != member.id) continue;
-        // What a silent replica last said of its data is old, if that replica ever said it.
-        replica.may_succeed = contact.synced || member.health != Health::kOnline;
         if (contact.pong_age) replica.answered = now - *contact.pong_age;
         replica.failure_reports = contact.failure_reports;
       }
     }
     situation.replicas.push_back(replica);
   }
-  if (watch_.LacksLease() && assigned->recorded())
-    situation.voters_there = (bus ? *bus : context_.control().AskBus()).voters_there;
   watch_.Judge(situation);
 }
 

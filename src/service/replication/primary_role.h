@@ -15,8 +15,8 @@
 namespace clusterkit {
 
 // A primary leads once it has won an election and passed RestartCheck, and until CommitWatch or a
-// failed state machine has it step down. For a hosted primary, CommitWatch runs only after
-// ProgressWatch has reported a stall.
+// failed state machine has it step down. CommitWatch runs only after ProgressWatch has reported a
+// stall.
 class PrimaryRole {
  public:
   // All arguments must outlive this object.
@@ -34,8 +34,6 @@ class PrimaryRole {
 
   void OnFollow(LinkId link, const FollowMessage& follow);
   void OnLinkDown(LinkId link);
-  // A shard without slots has no log yet, so it claims an empty slot before its log takes the slot.
-  void ClaimFirstSlot(const OfferMessage& offer);
 
   Leader* leader() { return leader_ ? &*leader_ : nullptr; }
   const Leader* leader() const { return leader_ ? &*leader_ : nullptr; }
@@ -56,7 +54,6 @@ class PrimaryRole {
   bool DropsPart(const ShardAssignment& assigned);
   // An error: the shard must not begin yet.
   absl::StatusOr<ShardOrigin> Origin(const ShardAssignment& assigned) const;
-  void TakeFirstSlots(const ShardAssignment& assigned, SlotArrivals& arrivals);
   // Always returns false, for FitToLead() to pass on.
   bool StepDown(std::vector<NodeId> successors);
 
@@ -77,7 +74,6 @@ class PrimaryRole {
   Instant stepped_down_;
   bool outvoted_ = false;  // Most copies have differed from this one, since the last election.
   std::optional<uint64_t> hung_at_;  // The offset at which this copy has told that the disk hangs.
-  std::map<SlotId, OfferMessage> first_offers_;  // These slots are claimed, and not in the log yet.
   std::optional<Leader> leader_;
 };
 

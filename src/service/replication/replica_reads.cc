@@ -57,8 +57,7 @@ bool ReplicaReads::TryAnswer(Request& request, Instant now) {
       replies_.bytes() >= context_.options().max_waiting_bytes / context_.process().copies)
     return false;
   const uint64_t mark = copy_.machine().requests().marks().time;
-  const uint64_t time =
-      assigned.recorded() ? std::max(MicrosOf(context_.WallTime(now)), mark) : mark;
+  const uint64_t time = std::max(MicrosOf(context_.WallTime(now)), mark);
   // Only the leader can end expired data, or judge an error.
   if (time != 0 && copy_.machine().calls().NextWake(slot).value_or(TimeOf(time)) <= TimeOf(time))
     return false;

@@ -15,10 +15,9 @@ RestartCheck::Decision RestartCheck::Judge(const Situation& situation) const {
   using Kind = Decision::Kind;
   const ShardMembers::Replica& self = situation.members.self;
   Decision yield{Kind::kBehind};
-  size_t members = 1, witnesses = 1, followers = 0;
+  size_t members = 1, witnesses = 1;
   bool awaited = false;        // A node that may be alive has not told yet.
   bool member_silent = false;  // An in-sync replica has not told, whether it is alive or not.
-  bool member_online = false;  // One of these answers on the bus.
   bool further = false, member_further = false;
   for (const ShardMembers::Replica& node : situation.members.replicas) {
     if (node.id == self.id || node.shard != self.shard) continue;
@@ -29,17 +28,15 @@ RestartCheck::Decision RestartCheck::Judge(const Situation& situation) const {
     if (found == told_.end()) {
       awaited = awaited || node.health != Health::kFail;
       member_silent = member_silent || member;
-      member_online = member_online || (member && online);
       continue;
     }
     const Told& told = found->second;
-    followers += online ? 1 : 0;
     if (told.committed > situation.own) yield.kind = Kind::kDamaged;
     yield.furthest = std::max({yield.furthest, told.committed, told.end.value_or(Position())});
     if (told.end && *told.end > situation.own) {
       further = true;
       // After a snapshot the node has another copy than the one that the voters would elect.
-      const bool known = told.copy == 0 ? member : situation.in_sync.Admits({node.id, told.copy});
+      const bool known = situation.in_sync.Admits({node.id, told.copy});
       member_further = member_further || (known && online && !node.no_failover);
       if (online) yield.successors.push_back(node.id);
     } else if (told.end && member) {
@@ -56,10 +53,7 @@ RestartCheck::Decision RestartCheck::Judge(const Situation& situation) const {
   }
   if (proven) return {Kind::kLead};
   if (member_further) return yield;
-  // A leader that cannot commit yet gains nothing by a risk.
-  const bool can_commit = static_cast<int>(followers) + 1 >= situation.min_copies;
-  if (member_online || (member_silent && !can_commit)) return {Kind::kWait};
-  return {member_silent || further ? Kind::kUnproven : Kind::kLead};
+  return {member_silent || further ? Kind::kWait : Kind::kLead};
 }
 
 }  // namespace clusterkit

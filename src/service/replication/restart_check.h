@@ -36,15 +36,13 @@ class RestartCheck {
     const ShardMembers& members;
     const CopySet& in_sync;  // As the voters held it.
     Position own;            // The end of the log here.
-    int min_copies = 1;
-    bool waited = false;  // The other nodes have had their time to tell.
+    bool waited = false;     // The other nodes have had their time to tell.
     // This copy has given way before. It is elected again if the further copy makes no progress.
     bool yielded = false;
   };
   struct Decision {
     enum class Kind : uint8_t {
       kLead,
-      kUnproven,  // Too few witnesses came in time, and those that are silent seem dead.
       kWait,
       kBehind,   // Another copy has come further, perhaps only by uncommitted entries.
       kDamaged,  // Another copy knows a committed entry that this one lacks.
@@ -58,7 +56,7 @@ class RestartCheck {
   struct Told {
     std::optional<Position> end;  // Empty: the node has no complete data.
     Position committed;
-    uint64_t copy = 0;  // Zero: a node of release 0.1 does not tell its number.
+    uint64_t copy = 0;
   };
 
   std::map<NodeId, Told> told_;

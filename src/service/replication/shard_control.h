@@ -1,4 +1,4 @@
-// Who gives a replica its part: a node with one shard, or the controller by way of HostedShard.
+// What a replica may ask of the HostedShard that gives it its part.
 
 #ifndef CLUSTERKIT_SRC_SERVICE_REPLICATION_SHARD_CONTROL_H_
 #define CLUSTERKIT_SRC_SERVICE_REPLICATION_SHARD_CONTROL_H_
@@ -20,37 +20,25 @@ class ShardControl {
   // Any other call may replace the value, so a caller that makes one keeps a copy of the pointer.
   virtual const std::shared_ptr<const ShardAssignment>& assignment() = 0;
 
-  // See Node for these.
+  // See Node for these three.
   virtual void ReportReplication(const ReplicationStatus& status) = 0;
-  virtual void ReportHostAlive() {}
-  virtual void ReportDataPresent(bool /*present*/) {}
   // Without a value: Node::CancelStepDown.
   virtual void StepDown(const std::optional<std::vector<NodeId>>& successors) = 0;
   virtual void FinishImport(const SlotSet& slots) = 0;
-  // A controller exports the slots of a split itself, and only a recovery ends that.
-  virtual void BeginExport(const SlotSet& /*slots*/, const NodeId& /*to*/) {}
-  virtual void EndMigration(const SlotSet& /*slots*/) {}
-  virtual void CompleteImport(const SlotSet& /*slots*/) {}
 
   // A primary calls this at each tick. Returns what has long kept the primary from progress. Empty:
   // nobody else judges that.
   virtual std::optional<health::ProgressWatch::Obstacle> ReportWork(
-      const health::ProgressWatch::Work& /*work*/) {
-    return std::nullopt;
-  }
+      const health::ProgressWatch::Work& work) = 0;
 
-  // What the bus knows of the replicas. It takes longer in a larger cluster.
-  struct BusReport {
-    struct Contact {
-      NodeId replica;
-      bool synced = false;
-      std::optional<absl::Duration> pong_age;
-      int failure_reports = 0;
-    };
-    std::vector<Contact> contacts;
-    bool voters_there = false;  // See CommitWatch::Situation.
+  // What the bus knows of a replica's node.
+  struct Contact {
+    NodeId replica;
+    std::optional<absl::Duration> pong_age;
+    int failure_reports = 0;
   };
-  virtual BusReport AskBus() const = 0;
+  // It takes longer in a larger cluster.
+  virtual std::vector<Contact> AskBus() const = 0;
 };
 
 }  // namespace clusterkit

@@ -14,33 +14,21 @@
 
 namespace clusterkit {
 
-ShardReplica::ShardReplica(ServiceContext& context, StateMachine* machine, JointBatches* joint,
-                           Pings* pings)
+ShardReplica::ShardReplica(ServiceContext& context, StateMachine* machine, JointBatches& joint,
+                           Pings& pings)
     : context_(context),
       joint_(joint),
-      links_(context, *this, pings),
+      links_(context, *this, &pings),
       copy_(machine, context.Draw(), context.options().max_log_bytes,
             context.options().max_remembered_bytes),
-      turn_(joint != nullptr ? &joint->pass() : nullptr) {
+      turn_(joint.pass()) {
   copy_.machine().calls().Watch(context.ports().calls, [&context] { context.NoteHeld(); });
   copy_.disk().ShareRoom(context.process().disk);
 }
 
-absl::Status ShardReplica::CheckData(const ShardAssignment& assigned) const {
+absl::Status ShardReplica::Start(Node* node, ShardControl* control) {
   if (absl::IsFailedPrecondition(copy_.bookmark_status())) return copy_.bookmark_status();
-  // Replicas may have lost their state files, too, so this may be the only data there is.
-  if (copy_.whole() && !copy_.IsOf(assigned.self.shard) && assigned.alone) {
-    return absl::FailedPreconditionError(
-        "the state machine has data of a cluster that this node does not know: bring back the "
-        "node's state file, or delete the data and have it copied from the others");
-  }
-  return absl::OkStatus();
-}
-
-absl::Status ShardReplica::Start(Node* node, ShardControl* control,
-                                 const std::optional<Endpoint>& listen) {
-  CLUSTERKIT_RETURN_IF_ERROR(CheckData(*control->assignment()));
-  if (listen) CLUSTERKIT_RETURN_IF_ERROR(context_.ports().transport->Listen(*listen, &links_));
+  CLUSTERKIT_RETURN_IF_ERROR(context_.ports().transport->Listen({}, &links_));
   context_.Start(node, control);
   copy_.machine().calls().NoteIn(context_.process().harmful);
   const std::shared_ptr<const ShardAssignment> assigned = context_.Assignment();
@@ -52,9 +40,6 @@ absl::Status ShardReplica::Start(Node* node, ShardControl* control,
         "has: it counts as lost, and stays until a snapshot of another copy replaces it"));
   }
   if (!copy_.IsOf(self.shard)) copy_.Clear(self.shard, context_.Draw(), context_.NewTurn());
-  // If another replica has the data, that replica must take over.
-  trust_.lost = assigned->slot_count > 0 && !copy_.whole();
-  if (trust_.lost) context_.control().ReportDataPresent(false);
   Report();
   return absl::OkStatus();
 }
@@ -117,8 +102,6 @@ void ShardReplica::TickRole(bool compares) {
   copy_.log().SetLimit(context_.options().max_log_bytes / copies);
   copy_.machine().LimitRequests(context_.options().max_remembered_bytes / copies);
   copy_.disk().ShareBacklog(copies);
-  // A node whose data is of no use falls silent, and is replaced.
-  if (copy_.health().ok()) context_.control().ReportHostAlive();
   const absl::Time time =
       std::max(context_.WallTime(), TimeOf(copy_.machine().requests().marks().time));
   copy_.machine().ExpireRequests(MicrosOf(time - context_.options().remember_writes));

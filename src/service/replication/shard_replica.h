@@ -11,6 +11,7 @@
 #include <variant>
 
 #include "absl/status/status.h"
+#include "clusterkit/service/report.h"
 #include "service/context.h"
 #include "service/copy/shard_copy.h"
 #include "service/moves/move_commands.h"
@@ -32,14 +33,19 @@ class JointBatches;
 // passes Leader::AdvanceCommitIndex and Replies.
 class ShardReplica final : public PeerLinks::Receiver {
  public:
-  // All arguments must outlive this object. Without `joint` the replica runs its batches itself.
-  ShardReplica(ServiceContext& context, StateMachine* machine, JointBatches* joint = nullptr,
-               Pings* pings = nullptr);
+  // Service::Status for this copy, and what only a primary knows of it: see ServiceReport::Shard.
+  struct Status : Service::Status {
+    uint64_t records = 0;
+    std::vector<ServiceReport::Replica> replicas;
+    int slots_to_move = 0;
+    bool restoring = false;
+  };
 
-  // Starts the context, too. Returns the errors of Service::Start. Without `listen` the caller
-  // passes on to links() what the transport says.
-  absl::Status Start(Node* node, ShardControl* control, const std::optional<Endpoint>& listen);
-  Transport::Handler* links() { return &links_; }
+  // All arguments must outlive this object.
+  ShardReplica(ServiceContext& context, StateMachine* machine, JointBatches& joint, Pings& pings);
+
+  // Starts the context, too. Returns the errors of Service::Start.
+  absl::Status Start(Node* node, ShardControl* control);
 
   // --- Inputs ------------------------------------------------------------------------------------
   // `compares`: a leader may compare the next few slots with a follower's.
@@ -72,13 +78,9 @@ class ShardReplica final : public PeerLinks::Receiver {
 
   // --- Reports -----------------------------------------------------------------------------------
   void Report();  // To the control.
-  Service::Status status() const;
+  Status status() const;
   // A comparison has found this copy to differ from a primary's, and no snapshot has replaced it.
   bool differs() const { return trust_.differing != 0 && trust_.differing == copy_.number(); }
-  bool has_data() const { return copy_.whole(); }
-  // When this copy was last known to replicate: now, or at the start of a sync that has not ended.
-  // The infinite past: no leader feeds this copy, and this copy feeds no follower.
-  Instant ReplicatedAt() const;
   bool leads() const { return leader() != nullptr; }
   uint64_t written_weight() { return copy_.machine().calls().written_weight(); }
   const Traffic& traffic() const { return replies_.traffic(); }
@@ -121,7 +123,6 @@ class ShardReplica final : public PeerLinks::Receiver {
   FollowerRole* follower() { return std::get_if<FollowerRole>(&role_); }
 
   // shard_replica.cc: the roles.
-  absl::Status CheckData(const ShardAssignment& assigned) const;
   // Takes the role that is assigned now, and goes on in that role. Returns the assignment.
   std::shared_ptr<const ShardAssignment> AdvanceRole();
   bool FollowLeadership();
@@ -164,7 +165,7 @@ class ShardReplica final : public PeerLinks::Receiver {
   ReplicationStatus Replication(const ShardAssignment& assigned) const;
 
   ServiceContext& context_;
-  JointBatches* const joint_;
+  JointBatches& joint_;
   PeerLinks links_;
   Replies replies_{context_};
   ShardCopy copy_;
@@ -186,7 +187,6 @@ class ShardReplica final : public PeerLinks::Receiver {
   std::tuple<uint64_t, uint64_t, Instant> ticked_with_;
   bool scheduled_ = false;
   bool awaits_disk_ = false;
-  Instant sync_began_ = Instant::InfiniteFuture();  // Of the sync that is under way.
   bool news_ = false;  // OnAssignment() was called since Advance() last began.
   const std::shared_ptr<bool> alive_ = std::make_shared<bool>(true);
 };

@@ -18,10 +18,8 @@ void ShardReplica::Tick(bool compares) {
   requests_.RetryHeld();
   replies_.FailLate();
   requests_.RefuseLate();
-  if (auto& lags = context_.process().lags) {
-    lags->OnQueueMoved(requests_.moved_at());
-    if (leads()) leader()->sender().OnQueueMoved(requests_.moved_at());
-  }
+  context_.lags().OnQueueMoved(requests_.moved_at());
+  if (leads()) leader()->sender().OnQueueMoved(requests_.moved_at());
   Report();
   Flush();
 }
@@ -49,13 +47,12 @@ void ShardReplica::FailRequests(const char* why) {
 }
 
 void ShardReplica::Submit(Request&& request, Instant now) {
-  if (joint_ != nullptr && joint_->parallel() && (leads() || requests_.has_gathered())) {
+  if (joint_.parallel() && (leads() || requests_.has_gathered())) {
     requests_.Gather(std::move(request), now);
   } else {
     requests_.Submit(std::move(request), now);
   }
   if (!scheduled_ && (leads() || WantsProbe() || requests_.awaits_turn())) ScheduleBatch();
-  if (leads() && joint_ == nullptr) leader()->SendEarly();
   replies_.Deliver();
 }
 
@@ -75,7 +72,7 @@ void ShardReplica::ProbeAllCopies() {
 
 void ShardReplica::ProbeLateCopies() {
   if (!MayProbe()) return;
-  health::LagScores& lags = *context_.process().lags;
+  health::LagScores& lags = context_.lags();
   const ShardMembers::Replica& self = context_.control().assignment()->self;
   bool due = lags.TakeProbe(self.process, context_.Now());
   for (const ConfirmedCopy& told : leader()->sender().Confirmed()) {
@@ -126,14 +123,7 @@ void ShardReplica::Send() {
 }
 
 void ShardReplica::ScheduleBatch() {
-  if (std::exchange(scheduled_, true)) return;
-  if (joint_ != nullptr) return joint_->Add(std::shared_ptr<ShardReplica>(alive_, this));
-  context_.ports().post([this, alive = std::weak_ptr<bool>(alive_)] {
-    if (alive.expired()) return;
-    BeginBatch();
-    EndBatch();
-    Answer();
-  });
+  if (!std::exchange(scheduled_, true)) joint_.Add(std::shared_ptr<ShardReplica>(alive_, this));
 }
 
 void ShardReplica::BeginBatch() {
@@ -182,14 +172,13 @@ void ShardReplica::Answer() {
 
 // With Ports::run_aside, the loop goes on serving peers and clients during the sync.
 void ShardReplica::Sync() {
-  if (joint_ != nullptr && joint_->disk_busy()) {
+  if (joint_.disk_busy()) {
     awaits_disk_ = copy_.disk().MustSync();
     return;
   }
   StateMachine::Wait wait = copy_.disk().BeginSync();
   if (!wait) return;
   if (!context_.ports().run_aside) return copy_.disk().EndSync(wait());
-  sync_began_ = context_.Now();
   // Functions that hold only this need no memory of their own.
   struct Running {
     StateMachine::Wait wait;
@@ -207,7 +196,6 @@ void ShardReplica::Sync() {
 
 // A follower needs a batch only if newer entries wait.
 void ShardReplica::OnSynced(const absl::Status& result) {
-  sync_began_ = Instant::InfiniteFuture();
   copy_.disk().EndSync(result);
   if (follower() != nullptr) follower()->Confirm();
   if (follower() == nullptr || !result.ok() || copy_.disk().MustSync() || HasWork())

@@ -46,21 +46,12 @@ bool ShardReplica::HasNews(const ShardAssignment& assigned) const {
       status.obeys_copies != told.obeys_copies || status.data_unverified != told.data_unverified) {
     return true;
   }
-  if (assigned.leadership.awaited && status.progress != told.progress) return true;
   if (paused() && status != told) return true;
   const ShardCopies& copies = *assigned.copies;
   const bool settled = copies.state == ShardCopies::State::kReady &&
                        copies.agreed.members == copies.must_have &&
                        copies.must_have.size() == status.confirmed.size() + 1;
   return !settled && status.confirmed != told.confirmed;
-}
-
-Instant ShardReplica::ReplicatedAt() const {
-  const auto* follower = std::get_if<FollowerRole>(&role_);
-  const bool linked = follower != nullptr
-                          ? follower->linked()
-                          : leader() != nullptr && leader()->sender().HasFollowers();
-  return linked ? std::min(context_.Now(), sync_began_) : Instant::InfinitePast();
 }
 
 void ShardReplica::Report() {
@@ -72,15 +63,15 @@ bool ShardReplica::IsReady() const {
   if (trust_.diverged || !copy_.health().ok() || copy_.loading().backup != 0) return false;
 
   const std::shared_ptr<const ShardAssignment> assigned = context_.Assignment();
-  if (assigned->access != ShardAssignment::Access::kAll || assigned->data_missing) return false;
-  const std::optional<ShardAssignment::Primary> owner = assigned->PrimaryOf(assigned->self.shard);
-  if (!owner || !owner->has_slots) return true;  // A shard without slots has no data.
-  return copy_.whole() &&
-         (owner->id != assigned->self.id || (primary() != nullptr && !primary()->ChecksRestart()));
+  if (!assigned->open || assigned->data_missing) return false;
+  const ShardAssignment::Relative* own = assigned->FindRelative(assigned->self.shard);
+  if (own == nullptr || own->slots.Empty()) return true;  // A shard without slots has no data.
+  return copy_.whole() && (own->primary != assigned->self.id ||
+                           (primary() != nullptr && !primary()->ChecksRestart()));
 }
 
-Service::Status ShardReplica::status() const {
-  Service::Status status;
+ShardReplica::Status ShardReplica::status() const {
+  Status status;
   status.ready = context_.started() && IsReady();
   status.slots_to_move = moves_.CountSlotsToMove();
   status.waiting = requests_.held() + replies_.waiting();
@@ -88,10 +79,8 @@ Service::Status ShardReplica::status() const {
   status.agreement = trust_.agreement;
   status.leads = leader() != nullptr && context_.Now() < context_.Assignment()->safe_until();
   status.restoring = copy_.loading().backup != 0;
-  status.progress = OwnProgress();
-  status.safe = leader() != nullptr ? leader()->commit_index() : copy_.log().applied().offset;
+  status.records = copy_.log().end().offset;
   if (leader() == nullptr) return status;
-  status.bytes_copied = leader()->moves().departures.streams().bytes_copied();
   for (const CopySender::Progress& replica : leader()->sender().ProgressOfAll()) {
     status.replicas.push_back({replica.node, replica.confirmed, static_cast<int>(replica.slots)});
   }

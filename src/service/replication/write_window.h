@@ -38,11 +38,6 @@ class WriteWindow {
     ++unsent_entries_;
     unsent_bytes_ += bytes;
   }
-  // A message and its confirmation cost as much as dozens of entries.
-  bool FillsMessage() const {
-    constexpr size_t kLeastEntries = 64, kEnoughEntries = 256, kEnoughBytes = 16 << 10;
-    return unsent_entries_ >= (unsent_bytes_ >= kEnoughBytes ? kLeastEntries : kEnoughEntries);
-  }
   // All entries were sent. `awaited`: they count until Release().
   void OnSent(bool awaited) {
     if (awaited && unsent_entries_ > 0) {

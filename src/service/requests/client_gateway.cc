@@ -164,7 +164,7 @@ void ClientGateway::Tick() {
 void ClientGateway::ReportBusy() {
   for (const auto& [link, peer] : peers_) {
     if (peer.hello_due || (peer.open_requests == 0 && peer.waiters.empty())) continue;
-    ports_.send(link, {.time = Time(), .lacks_once = !node_.options().allow_record});
+    ports_.send(link, {.time = Time()});
   }
 }
 
@@ -404,15 +404,13 @@ void ClientGateway::SendFrame(LinkId link, Peer& peer) {
   const std::shared_ptr<const ClusterView> view = node_.view();
   client::Answers frame{.answers = std::exchange(peer.answers, {}),
                         .time = Time(),
-                        .lacks_once = !node_.options().allow_record,
                         .waiting = std::exchange(peer.begun_to_wait, {})};
   peer.answer_bytes = 0;
   if (std::exchange(peer.hello_due, false)) {
     const size_t fits =
         limits_.max_frame_bytes - std::min(limits_.max_frame_bytes, 2 * client::kEnvelopeBytes);
     frame.hello = {node_.options().cluster_name, std::min(limits_.max_request_bytes, fits),
-                   limits_.max_frame_bytes,      /*names_owners=*/true,
-                   /*extends_reads=*/true,       /*tracks_calls=*/true};
+                   limits_.max_frame_bytes};
   }
   if (std::exchange(peer.table_due, false)) {
     if (!table_) table_ = SlotTableOf(service_, *view);

@@ -59,7 +59,7 @@ struct Request {
     if (!has_deadline) until = std::min(until, now + patience);
   }
   // Whether the request is not to be begun any more. One without a deadline waits for `grace`
-  // beyond `until`, and outlasts its connection, as the clients of release 0.3 expect.
+  // beyond `until`, and outlasts its connection.
   bool IsOver(Instant now, absl::Duration grace = absl::ZeroDuration()) const {
     if (caller.HasCancelled()) return true;
     return has_deadline ? until <= now || caller.HasGone() : until <= now - grace;

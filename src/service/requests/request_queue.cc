@@ -53,11 +53,7 @@ void RequestQueue::Submit(Request&& request, Instant now) {
     RetryHeld();
   }
   const bool full = IsFull(request);
-  if (request.slot.value >= kSlotCount) {
-    Refuse(request, absl::StrCat("there is no slot ", request.slot.value));
-  } else if (request.data.size() > context_.options().max_request_bytes) {
-    Refuse(request, absl::StrCat("longer than ", context_.options().max_request_bytes, " bytes"));
-  } else if (TryAtAnyCopy(request, now)) {
+  if (TryAtAnyCopy(request, now)) {
     // The read was taken, ahead of the requests that wait for a primary.
   } else if ((full && request.safety == Safety::kSafe) || held_.Has(request.slot) ||
              !Try(request, now)) {
@@ -93,16 +89,13 @@ bool RequestQueue::Try(Request& request, Instant now) {
   if (!context_.started()) return false;
   if (const auto& latest = context_.control().assignment(); latest != assigned_) assigned_ = latest;
   const ShardAssignment* assigned = assigned_.get();
-  using Access = ShardAssignment::Access;
-  const bool stale = assigned->access == Access::kStaleReads && !request.write;
-  const bool open = assigned->access == Access::kAll || stale;
+  const bool open = assigned->open;
   const bool owned = assigned->slots.Contains(request.slot);
   // This copy may be able to answer in the next turn.
   if (request.As<ReplicaRead>() != nullptr && awaits_turn_) return false;
   // A request does not wait for this shard's next primary if a split has taken its slot away.
   const bool elsewhere =
-      !owned &&
-      (open || (assigned->permanent && assigned->ShardOf(request.slot) != assigned->self.shard));
+      !owned && (open || assigned->ShardOf(request.slot) != assigned->self.shard);
   if (std::optional<Endpoint> owner = elsewhere ? assigned->ServerOf(request.slot) : std::nullopt) {
     replies_.Add(request.done, {Outcome::Kind::kElsewhere, "", *std::move(owner)});
     return true;
@@ -113,15 +106,9 @@ bool RequestQueue::Try(Request& request, Instant now) {
   }
   Leader* leader = shard_.leader();
   if (leader == nullptr || !open || !owned || assigned->data_missing) return false;
-  if (!stale && now >= assigned->safe_until()) return false;
+  if (now >= assigned->safe_until()) return false;
   if (shard_.copy().loading().backup != 0) {
     Refuse(request, "the shard is being restored from a backup");
-    return true;
-  }
-  if (request.id.client != 0 && !leader->clock().WritesHeaders(*assigned)) {
-    Refuse(request,
-           "a write counts once only in a cluster with a record: upgrade all nodes, and start them "
-           "without --no-record");
     return true;
   }
   // An answer may be much longer than its request.

@@ -9,11 +9,9 @@ namespace clusterkit {
 client::Table SlotTableOf(const Service* service, const ClusterView& view) {
   client::Table table;
   std::map<NodeId, uint32_t> living;
-  std::map<NodeId, std::vector<NodeId>> replicas_of;  // With one shard in each process.
   for (const auto& node : view.nodes()) {
     if (node->client.port == 0 || table.nodes.size() == client::kMaxTableNodes) continue;
     if (node->health != Health::kFail) living[node->id] = static_cast<uint32_t>(table.nodes.size());
-    if (node->primary) replicas_of[*node->primary].push_back(node->id);
     table.nodes.push_back(node->client);
     const auto zone = node->details.metadata.find(NodeDetails::kZone);
     if (zone == node->details.metadata.end()) continue;
@@ -21,7 +19,7 @@ client::Table SlotTableOf(const Service* service, const ClusterView& view) {
     table.zones.back() = zone->second;
   }
   // What a node in the minority knows would lead clients back to leaders that were replaced, unless
-  // they compare versions. Older clients do not, and a cluster without metadata has no versions.
+  // they compare versions. Not all clients do.
   const bool names_leaders = view.down_reason() != DownReason::kMinority;
   const auto add = [&](const NodeId& leader, const std::vector<NodeId>& replicas,
                        const SlotSet& slots) {
@@ -46,10 +44,9 @@ client::Table SlotTableOf(const Service* service, const ClusterView& view) {
       }
       add(shard.primary, in_sync, shard.slots);
     }
-  }
-  if (table.runs.empty() && table.leaderless.empty()) {
+  } else {
     for (const NodeView* owner : view.slot_owners())
-      add(owner->id, replicas_of[owner->id], view.slots().SlotsOf(owner->id));
+      add(owner->id, {}, view.slots().SlotsOf(owner->id));
   }
   std::ranges::sort(table.runs, {}, &client::Table::Run::slots);
   std::ranges::sort(table.leaderless, {}, &client::Table::Run::slots);

@@ -3,7 +3,7 @@
 #include <algorithm>
 #include <utility>
 
-#include "clusterkit/placement.h"
+#include "engine/placement/plan.h"
 
 namespace clusterkit {
 

@@ -1,4 +1,4 @@
-#include "clusterkit/sim/actions.h"
+#include "sim/campaign/actions.h"
 
 #include <algorithm>
 
@@ -62,7 +62,6 @@ Actions::Output Actions::ForEach(const Command& c,
 
 void Actions::EndFaults() {
   cluster_->Heal();
-  if (workload_ != nullptr) workload_->EndServiceFaults();
   for (const Name& name : cluster_->names()) {
     cluster_->Resume(name);
     cluster_->SetDiskFaults(name, DiskFaults());

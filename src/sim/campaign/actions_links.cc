@@ -2,7 +2,7 @@
 
 #include "absl/strings/str_cat.h"
 #include "base/status_macros.h"
-#include "clusterkit/sim/actions.h"
+#include "sim/campaign/actions.h"
 
 namespace clusterkit::sim {
 namespace {

@@ -5,7 +5,7 @@
 
 #include "absl/strings/str_cat.h"
 #include "base/status_macros.h"
-#include "clusterkit/sim/actions.h"
+#include "sim/campaign/actions.h"
 
 namespace clusterkit::sim {
 
@@ -13,7 +13,6 @@ void Actions::AddMachines() {
   table_["crash"] = &Actions::Crash;
   table_["restart"] = &Actions::Restart;
   table_["wipe"] = &Actions::Wipe;
-  table_["upgrade"] = &Actions::Upgrade;
   table_["damage"] = &Actions::Damage;
   table_["backup"] = &Actions::Backup;
   table_["restore"] = &Actions::Restore;
@@ -25,7 +24,6 @@ void Actions::AddMachines() {
   table_["clock"] = &Actions::Clock;
   table_["host-alive"] = &Actions::HostAlive;
   table_["data"] = &Actions::Data;
-  table_["service"] = &Actions::ServiceLine;
 }
 
 Actions::Output Actions::Crash(const Command& c) {
@@ -48,12 +46,6 @@ Actions::Output Actions::Restart(const Command& c) {
 Actions::Output Actions::Wipe(const Command& c) {
   CLUSTERKIT_ASSIGN_OR_RETURN(const Name name, DownNodeAt(c, 0));
   cluster_->SetDisk(name, std::nullopt);
-  return "ok\n";
-}
-
-Actions::Output Actions::Upgrade(const Command& c) {
-  CLUSTERKIT_ASSIGN_OR_RETURN(const Name name, NodeAt(c, 0));
-  cluster_->AllowRecord(name);
   return "ok\n";
 }
 
@@ -142,12 +134,6 @@ Actions::Output Actions::HostAlive(const Command& c) {
   CLUSTERKIT_ASSIGN_OR_RETURN(const bool alive, ParseSwitch(text));
   if (workload_ == nullptr) return absl::FailedPreconditionError("there are no hosts");
   workload_->SetHostAlive(name, alive);
-  return "ok\n";
-}
-
-Actions::Output Actions::ServiceLine(const Command& c) {
-  if (workload_ == nullptr) return absl::FailedPreconditionError("there are no hosts");
-  CLUSTERKIT_RETURN_IF_ERROR(workload_->RunServiceLine(c));
   return "ok\n";
 }
 

@@ -4,7 +4,7 @@
 
 #include "absl/strings/str_cat.h"
 #include "base/status_macros.h"
-#include "clusterkit/sim/actions.h"
+#include "sim/campaign/actions.h"
 #include "sim/campaign/answer.h"
 #include "sim/campaign/record_care.h"
 

@@ -28,6 +28,7 @@
 #include "clusterkit/sim/campaign.h"
 #include "clusterkit/sim/command.h"
 #include "sim/campaign/minimise.h"
+#include "sim/checkers/checkers.h"
 #include "sim/pods/setup.h"
 #include "sim/pods/worker_campaign.h"
 #include "sim/servers/setup.h"
@@ -55,6 +56,7 @@ constexpr char kUsage[] =
   --no-minimise      leave them as long as they were drawn
   --print            print the scripts instead of running them
   --replay FILE      run this script
+  --reaches TEXT     with --replay: fail unless a line of the trace has this text
   --trace            print each step and event of each run, events with their causes
 MORE
 A failed seed leaves <out>/seed-<n>.txt, with the fewest steps that still fail, and
@@ -71,7 +73,6 @@ Without these three the runs are of bare nodes, and these apply:
   --nodes N          usual greatest number of nodes (12)
   --no-large         not one seed in twenty with up to 50 shards
   --safe-writes      every cluster has safe writes (otherwise four in ten), and a replica
-  --upgrade          the same, and each cluster is upgraded to a record amid its faults
   --sparse           clusters with a record link as large ones do: to voters and own shards only
   --use-record       clusters without safe writes keep a record, too
   --decisions        with --trace: also what each node considered, and what it went by
@@ -90,7 +91,7 @@ struct Arguments {
   DrawOptions draw;
   int jobs = static_cast<int>(std::max(1u, std::thread::hardware_concurrency()));
   double limit_seconds = 0;
-  std::string out = ".", replay, rule;
+  std::string out = ".", replay, reaches, rule;
   bool trace = false, decisions = false, minimise = true, print = false, coverage = true;
   std::string program = "clusterkit-sim";
   bool servers = false, groups = false, pods = false;  // Each of the others implies the first.
@@ -208,7 +209,7 @@ std::optional<Wrong> ParseRule(const std::string& name, Arguments& arguments) {
 
 bool TakesValue(const std::string& flag) {
   const auto flags = {"--seeds", "--nodes", "--seconds", "--faults", "--rule",
-                      "--for",   "--jobs",  "--out",     "--replay"};
+                      "--for",   "--jobs",  "--out",     "--replay", "--reaches"};
   return std::ranges::contains(flags, flag);
 }
 
@@ -218,7 +219,7 @@ std::optional<Wrong> ParseArguments(int argc, char** argv, Arguments& arguments)
     const size_t equals = word.find('=');
     const bool joined = equals != std::string::npos && TakesValue(word.substr(0, equals));
     const std::string flag = joined ? word.substr(0, equals) : word;
-    const auto of_nodes = {"--nodes",  "--no-large",   "--safe-writes", "--upgrade",
+    const auto of_nodes = {"--nodes",  "--no-large",   "--safe-writes",
                            "--sparse", "--use-record", "--decisions"};
     if (arguments.servers && std::ranges::contains(of_nodes, flag))
       return Wrong(flag + " is for runs of bare nodes, and not of servers");
@@ -230,9 +231,6 @@ std::optional<Wrong> ParseArguments(int argc, char** argv, Arguments& arguments)
       arguments.draw.large = false;
     } else if (flag == "--safe-writes") {
       arguments.draw.safe_writes = true;
-    } else if (flag == "--upgrade") {
-      arguments.draw.upgrade = true;
-      arguments.coverage = false;  // Some branches are for clusters without.
     } else if (flag == "--sparse") {
       arguments.draw.sparse = true;
     } else if (flag == "--use-record") {
@@ -281,6 +279,8 @@ std::optional<Wrong> ParseArguments(int argc, char** argv, Arguments& arguments)
         wrong = number(arguments.jobs, 1);
       } else if (flag == "--out") {
         arguments.out = value;
+      } else if (flag == "--reaches") {
+        arguments.reaches = value;
       } else {
         arguments.replay = value;
         if (value.empty()) wrong = Wrong("--replay: the name of the script is empty");
@@ -376,11 +376,13 @@ int Replay(const Arguments& arguments) {
     std::cerr << arguments.replay << ": this script is not of pods: run it with clusterkit-sim\n";
     return 2;
   }
+  for (const std::string& notice : script->notices)
+    std::cerr << arguments.replay << ": " << notice << "\n";
   RunOptions options;
-  options.trace = arguments.trace;
+  options.trace = arguments.trace || !arguments.reaches.empty();
   options.decisions = arguments.decisions;
   const RunResult result = RunOne(arguments, *script, options);
-  std::cout << result.trace << Told(result);
+  std::cout << (arguments.trace ? result.trace : "") << Told(result);
   for (const Violation& violation : result.violations) {
     if (violation.rule != "script") continue;
     std::cerr << arguments.replay << ": " << violation.text << "\n";
@@ -392,6 +394,11 @@ int Replay(const Arguments& arguments) {
   std::cout << (result.violations.empty() ? "no rule is broken; whole again " : "last seen ")
             << result.healed_after << " after the last fault; digest "
             << absl::StrFormat("%016x", result.digest) << "\n";
+  if (!result.trace.contains(arguments.reaches)) {
+    std::cout << "the run has not reached \"" << arguments.reaches
+              << "\", so the script may test nothing: see --trace\n";
+    return 1;
+  }
   return result.violations.empty() ? 0 : 1;
 }
 

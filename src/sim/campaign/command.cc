@@ -145,7 +145,6 @@ absl::Status ApplyOptions(const Command& command, Options& options) {
   CLUSTERKIT_RETURN_IF_ERROR(read(options.min_copies, c.Number("min-copies", options.min_copies)));
   CLUSTERKIT_RETURN_IF_ERROR(read(options.require_full_coverage,
                                   c.Switch("full-coverage", options.require_full_coverage)));
-  CLUSTERKIT_RETURN_IF_ERROR(read(options.allow_record, c.Switch("record", options.allow_record)));
   CLUSTERKIT_RETURN_IF_ERROR(read(options.max_voters, c.Number("max-voters", options.max_voters)));
   CLUSTERKIT_RETURN_IF_ERROR(read(options.use_record, c.Switch("use-record", options.use_record)));
   CLUSTERKIT_RETURN_IF_ERROR(read(

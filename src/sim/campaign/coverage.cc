@@ -7,7 +7,7 @@
 #include "absl/strings/str_format.h"
 #include "base/strings.h"
 #include "clusterkit/describe.h"
-#include "clusterkit/sim/checkers.h"
+#include "sim/checkers/checkers.h"
 
 namespace clusterkit::sim {
 namespace {

@@ -95,11 +95,10 @@ std::string DrawClusterLine(Draft& d, uint64_t seed, const DrawOptions& options,
                     Draft::Ms(rng.Between(absl::ZeroDuration(), absl::Seconds(2))));
   }
   if (rng.Chance(400) || options.safe_writes) {
-    absl::StrAppend(&line, " safe-writes=on min-copies=", 1 + rng.Below(2));
+    const uint64_t min_copies = 1 + rng.Below(2);
     // A really large run with a record takes minutes.
-    const bool without_record = seed % 2 == 0 || d.primaries > 16;
-    if (options.upgrade || (!options.safe_writes && without_record))
-      absl::StrAppend(&line, " record=off");
+    if (options.safe_writes || d.primaries <= 16)
+      absl::StrAppend(&line, " safe-writes=on min-copies=", min_copies);
   } else if (options.use_record) {
     absl::StrAppend(&line, " use-record=on");
   }
@@ -116,14 +115,8 @@ void DrawSteps(Draft& d, const DrawOptions& options, const std::vector<const Dra
        d.at += d.rng.Between(absl::Milliseconds(1), gap)) {
     kinds[d.rng.Below(kinds.size())]->strike(d);
   }
-  for (const std::string& name : options.upgrade ? d.Everybody() : std::vector<std::string>()) {
-    d.at = d.rng.Between(absl::ZeroDuration(), options.length * 3 / 4);
-    d.Now("upgrade " + name);
-    d.Now("crash " + name);
-    d.After(d.Length() / 16, "restart " + name);
-  }
   auto& steps = d.script.steps;
-  if (d.rng.Chance(250) && !options.upgrade) {
+  if (d.rng.Chance(250)) {
     const absl::Duration quiet = d.rng.Between(absl::ZeroDuration(), options.length);
     std::erase_if(steps, [&](const auto& step) { return step.at >= quiet; });
     steps.push_back({quiet, "settle"});
@@ -143,9 +136,7 @@ const std::vector<FaultKind>& FaultKinds() {
   return *kinds;
 }
 
-FaultScript DrawScript(uint64_t seed, const DrawOptions& given) {
-  DrawOptions options = given;
-  options.safe_writes = options.safe_writes || options.upgrade;
+FaultScript DrawScript(uint64_t seed, const DrawOptions& options) {
   Draft draft(seed);
   DrawShape(draft, options);
   const std::vector<const DrawnFault*> kinds = DrawKinds(draft, options);

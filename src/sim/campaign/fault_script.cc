@@ -11,7 +11,7 @@
 #include "absl/strings/str_replace.h"
 #include "absl/strings/str_split.h"
 #include "clusterkit/sim/command.h"
-#include "sim/campaign/draw_bad_days.h"
+#include "sim/campaign/former_words.h"
 #include "sim/campaign/syntax.h"
 #include "sim/pods/setup.h"
 #include "sim/servers/setup.h"
@@ -50,7 +50,7 @@ absl::StatusOr<FaultScript> ParseScript(const std::string& text) {
   const std::string lines = absl::StrReplaceAll(text, {{"\r\n", "\n"}, {"\r", "\n"}});
   for (const absl::string_view raw : absl::StrSplit(lines, '\n')) {
     ++number;
-    const std::string line = WithoutLayout(raw);
+    const std::string line = InPresentWords(WithoutLayout(raw), script);
     if (line.empty()) continue;
     const auto wrong = [&](absl::string_view why) {
       return absl::InvalidArgumentError(
@@ -110,7 +110,6 @@ absl::StatusOr<std::vector<FaultKind>> KindsOf(const FaultScript& script) {
   for (const std::string& name :
        std::vector<std::string>(absl::StrSplit(named, ',', absl::SkipEmpty()))) {
     std::vector<FaultKind> all = FaultKinds();
-    all.insert(all.end(), BadDayKinds().begin(), BadDayKinds().end());
     if (IsOfServers(script)) all = IsOfGroup(script) ? GroupFaultKinds() : ServerFaultKinds();
     if (IsOfPods(script)) all = PodFaultKinds();
     const auto kind =

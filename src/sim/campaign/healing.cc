@@ -260,7 +260,6 @@ absl::Status CheckWhole(Cluster& cluster) {
     const NodeView& self = view->self();
     if (FollowsReplica(*view)) return Wrong(name, "follows a replica");
     if (view->data_missing()) return Wrong(name, "owns slots without their data");
-    if (cluster.node(name).Measure().now.lost_voters) return Wrong(name, "waits for lost voters");
     if (self.role != Role::kPrimary || self.slot_count == 0) continue;
     const auto [other, unique] = epochs.try_emplace(self.config_epoch, name);
     if (!unique) {
@@ -279,8 +278,7 @@ SlotSet Repair(Cluster& cluster, Workload& workload) {
   for (const Name& name : awake) {
     Node& node = cluster.node(name);
     const auto view = node.view();
-    const bool held_back =
-        view->data_missing() || node.Measure().now.lost_voters || IsSealed(cluster, name);
+    const bool held_back = view->data_missing() || IsSealed(cluster, name);
     if (held_back && node.OverruleDataGuard().ok()) workload.OnOverruled(name);
     if (OthersKnowGreaterEpoch(cluster, awake, view->self())) (void)node.BumpEpoch();
     if (FollowsReplica(*view)) (void)node.Failover(FailoverMode::kTakeover);

@@ -7,8 +7,8 @@
 
 namespace clusterkit::sim {
 
-KnownLimits::KnownLimits(Cluster& cluster, Workload& workload, std::function<bool()> broken)
-    : cluster_(cluster), workload_(workload), broken_(std::move(broken)) {
+KnownLimits::KnownLimits(Cluster& cluster, std::function<bool()> broken)
+    : cluster_(cluster), broken_(std::move(broken)) {
   // The view shows a node's new voters when the node has saved them, and so does the event.
   cluster.AddEventSink([this](const Cluster::TracedEvent& traced) {
     if (!std::holds_alternative<NodeRemoved>(traced.event) || !cluster_.Running(traced.node) ||
@@ -23,8 +23,7 @@ KnownLimits::KnownLimits(Cluster& cluster, Workload& workload, std::function<boo
     SlotSet unowned = SlotSet::Of({SlotId{0}, SlotId{kSlotCount - 1}});
     for (const NodeView* owner : view->slot_owners())
       unowned.Remove(view->slots().SlotsOf(owner->id));
-    const bool is_new = switches_.try_emplace(view->record()->cluster_id, unowned).second;
-    split_ = split_ || (cause_ && is_new && switches_.size() > 1);
+    switches_.try_emplace(view->record()->cluster_id, unowned);
   });
 }
 
@@ -41,32 +40,22 @@ bool KnownLimits::MajoritiesMayMiss(const ClusterView& view) const {
 }
 
 void KnownLimits::OnCommand(const Command& command) {
-  const bool forgets = command.name() == "forget";
-  const bool takes_over = command.name() == "failover" && command.HasWord("takeover");
-  if (!forgets && !takes_over && command.name() != "delslots") return;
+  if (command.name() != "forget") return;
   const Name& node = command.words()[0];
   if (!cluster_.Running(node)) return;
-  const std::shared_ptr<const ClusterView> view = cluster_.node(node).view();
-  if (view->record() != nullptr) return;
-  if (!forgets && !takes_over) {
-    if (const absl::StatusOr<SlotSet> slots = ParseSlots(command.words()[1]); slots.ok())
-      workload_.OnSlotsReassigned(*slots, "known limit: delslots");
-    return;
-  }
   // What went wrong before the command is not its consequence.
-  if (split_ || (!cause_ && broken_())) return;
-  cause_ =
-      forgets ? "known limit: two clusters by forget" : "known limit: two clusters by takeover";
-  if (forgets) forgetting_.insert(node);
+  if (split_ || (!asked_ && broken_())) return;
+  asked_ = true;
+  forgetting_.insert(node);
 }
 
 void KnownLimits::Excuse(Violations& violations, Excuses& excuses) const {
-  if (!split_ || !cause_) return;
+  if (!split_) return;
   const auto follows = [](const Violation& violation) {
-    return violation.rule == "one-server" || violation.rule == "safe-writes-kept" ||
-           violation.rule == "slots-move-up" || violation.rule == "one-winner";
+    return violation.rule == "one-server" || violation.rule == "slots-move-up" ||
+           violation.rule == "one-winner";
   };
-  if (std::erase_if(violations, follows) > 0) excuses.insert(*cause_);
+  if (std::erase_if(violations, follows) > 0) excuses.insert("known limit: two clusters by forget");
 }
 
 SlotSet KnownLimits::UnownedAtSwitch(uint64_t cluster_id) const {

@@ -1,4 +1,4 @@
-// Excuses what three commands are documented to do to a cluster without metadata.
+// Excuses what `forget` is documented to do to a cluster without metadata.
 
 #ifndef CLUSTERKIT_SRC_SIM_CAMPAIGN_KNOWN_LIMITS_H_
 #define CLUSTERKIT_SRC_SIM_CAMPAIGN_KNOWN_LIMITS_H_
@@ -17,18 +17,13 @@
 
 namespace clusterkit::sim {
 
-// The rules of release 0.1 are frozen, and docs/internals/older_modes.md lists their limits. A
-// command counts only if its node has no metadata, and it excuses one consequence:
-//
-// - `delslots`: another shard, or a replaced primary, serves those slots without their safe writes.
-// - `forget`, and `failover takeover`: the cluster falls into two, which serve the same slots, lack
-//   each other's writes and count their epochs apart. That is excused only in a run in which it has
-//   happened: nodes switched to different metadata, or `forget` left two nodes with lists of voters
-//   whose majorities need not meet.
+// Without metadata, `forget` can make a cluster fall into two, which serve the same slots and count
+// their epochs apart. That is excused only in a run in which the command has left two nodes with
+// lists of voters whose majorities need not meet.
 class KnownLimits {
  public:
-  // Both outlive this. `broken` tells whether the run has broken a rule so far.
-  KnownLimits(Cluster& cluster, Workload& workload, std::function<bool()> broken);
+  // `cluster` outlives this. `broken` tells whether the run has broken a rule so far.
+  KnownLimits(Cluster& cluster, std::function<bool()> broken);
 
   // Call it when the command has been carried out.
   void OnCommand(const Command& command);
@@ -42,10 +37,8 @@ class KnownLimits {
   bool MajoritiesMayMiss(const ClusterView& view) const;
 
   Cluster& cluster_;
-  Workload& workload_;
   std::function<bool()> broken_;
-  std::optional<std::string> cause_;  // The excuse, if the cluster should fall into two.
-  bool split_ = false;
+  bool asked_ = false, split_ = false;
   std::set<Name> forgetting_;             // The nodes whose `forget` has yet to show.
   std::map<uint64_t, SlotSet> switches_;  // The unowned slots, by cluster id.
 };

@@ -10,9 +10,9 @@
 #include "absl/strings/str_format.h"
 #include "clusterkit/describe.h"
 #include "clusterkit/random.h"
-#include "clusterkit/sim/actions.h"
 #include "clusterkit/sim/campaign.h"
 #include "clusterkit/sim/command.h"
+#include "sim/campaign/actions.h"
 #include "sim/campaign/drill.h"
 #include "sim/campaign/healing.h"
 #include "sim/campaign/known_limits.h"
@@ -21,6 +21,7 @@
 #include "sim/campaign/setup.h"
 #include "sim/campaign/sleeps.h"
 #include "sim/campaign/strikes.h"
+#include "sim/checkers/checkers.h"
 #include "sim/data_plane.h"
 #include "sim/pods/setup.h"
 #include "sim/servers/setup.h"
@@ -48,7 +49,7 @@ class Run {
       workload_ = std::make_unique<DataPlane>(cluster_);
     }
     actions_.emplace(&cluster_, workload_.get());
-    limits_.emplace(cluster_, *workload_, [this] {
+    limits_.emplace(cluster_, [this] {
       return !checkers_.violations().empty() || !workload_->violations().empty();
     });
     result_.healing_bound = HealingBound(setup.options);
@@ -226,7 +227,7 @@ class Run {
     }
     if (done) Excuse(command);
     if (done && ExcusesKnownDefects(setup_)) limits_->OnCommand(command);
-    if (done && !dropped.Empty()) ExcuseReassigned(dropped, "reset of a primary");
+    if (done && !dropped.Empty()) ExcuseReassigned(dropped);
   }
 
   // The slots of the node that `command` names, unless that node has a record.
@@ -255,7 +256,7 @@ class Run {
     sleeps_.OnCommand(command, cluster_.now(), cluster_.base_options().HandshakeTimeout());
     needs_repair_ = needs_repair_ || repaired->contains(name);
     static const auto* const harms = new std::set<std::string>{
-        "wipe", "damage", "restore", "reset", "forget", "leave", "data", "delslots", "service"};
+        "wipe", "damage", "restore", "reset", "forget", "leave", "data", "delslots"};
     harmed_ = harmed_ || harms->contains(name) || command.HasWord("takeover");
     if (name == "forget" || name == "leave") {
       requests_end_ =
@@ -271,7 +272,7 @@ class Run {
     if (name == "import" || name == "addslots" || name == "bind") {
       const absl::StatusOr<SlotSet> slots = ParseSlots(command.words()[1]);
       if (!slots.ok()) return;
-      ExcuseReassigned(*slots, "slots taken by command");
+      ExcuseReassigned(*slots);
       // A node that is given slots before it meets the cluster is a cluster of its own.
       const bool outside = cluster_.node(command.words()[0]).view()->record() == nullptr;
       if (KeepsRecord(setup_) && outside) workload_->OnSlotsReassigned(*slots, "two clusters");
@@ -283,9 +284,8 @@ class Run {
     checkers_.AfterAction(command);
   }
 
-  void ExcuseReassigned(const SlotSet& slots, const std::string& defect) {
+  void ExcuseReassigned(const SlotSet& slots) {
     if (KeepsRecord(setup_)) workload_->OnSlotsReassigned(slots, kTaint);
-    if (ExcusesKnownDefects(setup_)) workload_->OnSlotsReassigned(slots, "known defect: " + defect);
   }
 
   void Arm(const std::string& line) {
@@ -344,7 +344,7 @@ class Run {
       result_.repaired = true;
       const SlotSet given = Repair(cluster_, *workload_);
       if (KeepsRecord(setup_)) workload_->OnSlotsReassigned(given, "all members lost");
-      ExcuseReassigned(given, "slots given by repair");
+      ExcuseReassigned(given);
       AdvanceTo(cluster_.now() + setup_.options.node_timeout);
       whole = AdvanceUntilWhole(result_.healing_bound);
     }
@@ -398,7 +398,7 @@ class Run {
     const uint64_t id = cluster_.node(*leading).view()->record()->cluster_id;
     const SlotSet given = AssignUnowned(cluster_, limits_->UnownedAtSwitch(id));
     if (given.Empty()) return false;
-    ExcuseReassigned(given, "slots given by repair");
+    ExcuseReassigned(given);
     return result_.repaired = true;
   }
 

@@ -2,7 +2,7 @@
 
 #include "absl/strings/str_cat.h"
 #include "base/status_macros.h"
-#include "clusterkit/sim/actions.h"
+#include "sim/campaign/actions.h"
 
 namespace clusterkit::sim {
 
@@ -43,7 +43,7 @@ bool ExcusesKnownDefects(const Setup& setup) {
 }
 
 bool KeepsRecord(const Setup& setup) {
-  return (setup.options.safe_writes || setup.options.use_record) && setup.options.allow_record;
+  return setup.options.safe_writes || setup.options.use_record;
 }
 
 }  // namespace clusterkit::sim

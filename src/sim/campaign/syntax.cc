@@ -12,9 +12,9 @@
 #include "absl/strings/strip.h"
 #include "base/status_macros.h"
 #include "clusterkit/message.h"
-#include "clusterkit/sim/actions.h"
 #include "clusterkit/sim/command.h"
 #include "clusterkit/sim/fault_script.h"
+#include "sim/campaign/actions.h"
 #include "sim/campaign/setup.h"
 
 namespace clusterkit::sim {
@@ -28,7 +28,7 @@ constexpr char kOptionKeys[] =
     " host-stall=TIME validity-factor=COUNT validity-base=TIME no-failover=SWITCH"
     " ping-interval=TIME priority=COUNT voting=TEXT migration=SWITCH barrier=COUNT guard=SWITCH"
     " safe-writes=SWITCH min-copies=COUNT full-coverage=SWITCH hostname=TEXT name=TEXT tag=TEXT"
-    " forget-ban=TIME record=SWITCH max-voters=COUNT"
+    " forget-ban=TIME max-voters=COUNT"
     " use-record=SWITCH max-mesh=COUNT retire-after=TIME"
     " quick-detection=SWITCH confirms-reads=SWITCH";
 constexpr char kClusterKeys[] =
@@ -87,7 +87,6 @@ const std::map<std::string, std::string>& ActionForms() {
       {"stop", "NODE within=TIME"},
       {"suspend", "NODE..."},
       {"tell-epoch", "NODE NODE ahead=COUNT times=COUNT"},
-      {"upgrade", "NODE"},
       {"wipe", "NODE"},
   };
   return *forms;

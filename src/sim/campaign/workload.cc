@@ -13,9 +13,6 @@ Excuses Workload::excuses() const { return {}; }
 bool Workload::RollBack(const Name&) { return false; }
 std::optional<Progress> Workload::ProgressOf(const Name&) const { return std::nullopt; }
 std::optional<absl::Duration> Workload::AgeOf(const Name&) const { return std::nullopt; }
-absl::Status Workload::RunServiceLine(const Command&) {
-  return absl::InvalidArgumentError("lines that begin with `service` need a run of a service");
-}
 void Workload::AtRest() {}
 Violations Workload::violations() const { return {}; }
 Workload::Writes Workload::CountWrites() const { return {}; }

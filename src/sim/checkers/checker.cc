@@ -2,7 +2,7 @@
 
 #include "absl/strings/str_cat.h"
 #include "clusterkit/describe.h"
-#include "clusterkit/sim/checkers.h"
+#include "sim/checkers/checkers.h"
 
 namespace clusterkit::sim {
 
@@ -14,7 +14,6 @@ void Checker::SetNames(NameOf name_of, TimeNow time_now) {
 std::string Checker::Who(const NodeId& id) const { return name_of_ ? name_of_(id) : ShortName(id); }
 
 void Checker::Report(std::string text) {
-  if (excused_) return Suppressed("rule waived");
   if (violations_.size() == kMostKept) return;
   if (time_now_) text = absl::StrCat(time_now_(), " ", text);
   violations_.push_back({rule_, std::move(text)});

@@ -30,20 +30,11 @@
 // invitation at any node with metadata undoes a `forget`, as does a switch that a majority made
 // without hearing of the `forget`. A lost replica may stay a member while its shard lacks copies.
 //
-// Clusters without metadata have four excuses that begin with "known defect:". A script with
-// `excuse-known-defects=off` reports these defects, and tests/sim/record shows that clusters with
-// metadata do not have them:
-// - `slots taken by command`: `import`, `addslots` or `bind` gives slots to a primary that lacks
-//   their safe writes.
-// - `slots given by repair`: the operator does the same with slots that nobody claims.
-// - `reset of a primary`: another shard takes over the slots that `reset` has dropped.
-// - `forget`: two nodes serve the slots of a forgotten primary, or any slot once two voters are
-//   forgotten.
-//
-// The same clusters have three excuses that begin with "known limit:". campaign/known_limits.h has
-// them.
+// Clusters without metadata have two further excuses, which a script turns off with
+// `excuse-known-defects=off`. By `known defect: forget`, two nodes serve the slots of a forgotten
+// primary, or any slot once two voters are forgotten. campaign/known_limits.h has the other one.
 
-#include "clusterkit/sim/checkers.h"
+#include "sim/checkers/checkers.h"
 
 #include <algorithm>
 #include <utility>

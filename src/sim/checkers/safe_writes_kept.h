@@ -11,9 +11,9 @@
 #include <vector>
 
 #include "clusterkit/copy_set.h"
-#include "clusterkit/sim/checkers.h"
 #include "clusterkit/slot.h"
 #include "clusterkit/types.h"
+#include "sim/checkers/checkers.h"
 #include "sim/checkers/restored_file.h"
 #include "sim/lineage.h"
 

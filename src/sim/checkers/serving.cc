@@ -7,7 +7,7 @@
 
 #include "absl/strings/str_cat.h"
 #include "clusterkit/describe.h"
-#include "clusterkit/sim/checkers.h"
+#include "sim/checkers/checkers.h"
 
 namespace clusterkit::sim {
 

@@ -7,8 +7,8 @@
 
 #include "absl/time/time.h"
 #include "clusterkit/cluster_view.h"
-#include "clusterkit/sim/checkers.h"
 #include "clusterkit/types.h"
+#include "sim/checkers/checkers.h"
 #include "sim/lineage.h"
 
 namespace clusterkit::sim {

@@ -53,10 +53,10 @@ ServerCore::Ports PodProcess::Ports(std::function<void()> on_exit) {
 
 void PodProcess::Start() {
   if (pod_.worker != nullptr) pod_.worker->group() = pod_.Member();
-  ServerCore::Contacts contacts{.seeds = SeedsOf(options_)};
-  contacts.seeds->look_up = std::bind_front(&PodProcess::LookUp, this);
+  Service::Seeds seeds = SeedsOf(options_);
+  seeds.look_up = std::bind_front(&PodProcess::LookUp, this);
   const absl::Status status =
-      core_.Start(pod_.machine->node(), std::move(contacts), [] { return uint16_t{0}; });
+      core_.Start(pod_.machine->node(), std::move(seeds), [] { return uint16_t{0}; });
   if (status.ok()) return Tick();
   world_.Break("members-run", absl::StrCat(pod_.name, " does not start: ", status.message()));
 }

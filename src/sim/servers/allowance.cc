@@ -27,7 +27,6 @@ Name Allowance::Keeper(const NodeId& id) const {
 
 void Allowance::OnLost(const Name& name) {
   lost_.insert(all_.cluster.IdOf(name));
-  lost_.insert(all_.site(name).guests.begin(), all_.site(name).guests.end());
   whole_since_.reset();
 }
 
@@ -43,8 +42,7 @@ bool Allowance::IsIntact(const CopyId& copy, const record::Row& row,
     });
   }
   const auto& stored = all_.site(name).volume.shards;
-  const auto disk =
-      stored.find(content.IsHosted(row.primary) ? row.shard : StoreOf(all_, name, copy.node));
+  const auto disk = stored.find(row.shard);
   if (disk == stored.end()) return true;
   const std::string text = disk->second->Bookmark();
   const absl::StatusOr<DecodedBookmark> bookmark = DecodeBookmark(text);
@@ -99,13 +97,11 @@ bool Allowance::ServesWithout(const record::Version& version, const std::set<Nam
   };
   return std::ranges::all_of(content.rows, [&](const record::Row& row) {
     if (!content.HasData(row)) return true;
-    // A shard begins with all of its nodes, or after the failure of those that are missing.
-    if (row.in_sync.open() && !content.IsHosted(row.primary)) return false;
+    if (!content.IsHosted(row.primary)) return false;  // The first shards have yet to be made.
     std::set<Name> holders;
     size_t in_sync = 0;
     bool never_restarted = false;
-    for (const record::Member& member :
-         content.IsHosted(row.primary) ? content.hosted : content.members) {
+    for (const record::Member& member : content.hosted) {
       const NodeId holder = RecordWatch::HolderOf(member.seat.node, row, content);
       if (member.shard != row.shard || member.leaving || !healed(holder)) continue;
       holders.insert(Keeper(holder));
@@ -117,11 +113,8 @@ bool Allowance::ServesWithout(const record::Version& version, const std::set<Nam
       never_restarted =
           never_restarted || (starts_.at(Keeper(holder)) == 1 && all_.Serves(Keeper(holder)));
     }
-    // A process has room for one guest, but for any number of hosted replicas.
-    const bool vouched = never_restarted || (all_down && !content.IsHosted(row.primary)) ||
-                         2 * in_sync > row.in_sync.members.size();
-    return in_sync > 0 && vouched &&
-           (suffice(holders) || (all_down && content.IsHosted(row.primary) && suffice(voters)));
+    const bool vouched = never_restarted || 2 * in_sync > row.in_sync.members.size();
+    return in_sync > 0 && vouched && (suffice(holders) || (all_down && suffice(voters)));
   });
 }
 

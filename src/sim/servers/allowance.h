@@ -25,7 +25,7 @@ class Allowance {
 
   // Whether one more disk or machine may be lost: all earlier losses have been made up for.
   bool MayLose() const;
-  // The node and its guests have lost their state.
+  // The node has lost its state.
   void OnLost(const Name& name);
   // The cluster has been whole for a second, with no fault.
   bool Steady() const;

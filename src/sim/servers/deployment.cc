@@ -12,7 +12,6 @@
 
 namespace clusterkit::sim {
 
-// With the seed of the cluster, guests would draw the ids of ordinary nodes.
 Deployment::Deployment(uint64_t seed, MakeMachines make, bool on_disk,
                        std::function<void(const std::string&)> trace)
     : rng(~seed),
@@ -58,7 +57,6 @@ void Deployment::Wipe(const Name& name) {
   cluster.Crash(name);
   cluster.SetDisk(name, std::nullopt);
   site(name).volume.Wipe();
-  site(name).guest_state.reset();
 }
 
 void Deployment::Terminate(const Name& name) { servers_.at(name)->Terminate(); }
@@ -95,16 +93,8 @@ std::optional<uint64_t> Deployment::TokenFor(const Name& name, SlotId slot) cons
 }
 
 Name Deployment::MachineOf(const NodeId& id) const {
-  if (Name name = cluster.NameOf(id); Has(name)) return name;
-  const auto host = std::ranges::find_if(
-      sites_, [&](const auto& entry) { return entry.second.guests.contains(id); });
-  return host == sites_.end() ? Name() : host->first;
-}
-
-Endpoint Deployment::BusOfFounder(const Name& name) const {
-  if (Has(name)) return cluster.BusOf(name);
-  size_t number = 0;
-  return absl::SimpleAtoi(name.substr(1), &number) ? BusEndpoint(1 + number) : Endpoint();
+  Name name = cluster.NameOf(id);
+  return Has(name) ? name : Name();
 }
 
 absl::Time Deployment::WallClock() const {

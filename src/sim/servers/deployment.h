@@ -28,7 +28,7 @@ class Deployment {
              std::function<void(const std::string& line)> trace = nullptr);
 
   // Adds a machine and starts its process. `prepare` may be null, and comes before the start. The
-  // addresses in `options` are ignored, and so are the ports of seeds and founders.
+  // addresses in `options` are ignored, and so are the ports of seeds.
   absl::Status Add(const Name& name, const ServerOptions& options,
                    const std::function<void(Site&)>& prepare = nullptr);
   // Ends the process, if one runs, and empties the disks.
@@ -46,10 +46,8 @@ class Deployment {
   std::vector<Name> Running() const;         // The machines of which that holds.
   Service& service(const Name& name) const;  // REQUIRES: Serves(name).
   std::optional<uint64_t> TokenFor(const Name& name, SlotId slot) const;  // Likewise.
-  // The machine on which this node or guest has run, or an empty name.
+  // The machine on which this node has run, or an empty name.
   Name MachineOf(const NodeId& id) const;
-  // Founders are named before they are added, as n0, n1 and so on in the order of their adding.
-  Endpoint BusOfFounder(const Name& name) const;
   absl::Time WallClock() const;  // Without the error of a machine.
   const MakeMachines& make() const { return make_; }
   bool on_disk() const { return on_disk_; }

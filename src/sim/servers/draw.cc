@@ -66,7 +66,7 @@ class Drawing {
   uint64_t nodes_ = 3;
   absl::Duration timeout_ = Options().node_timeout;
   absl::Duration stall_ends_;
-  bool founders_ = false, measures_ = false;
+  bool measures_ = false;
   std::vector<std::string> victims_;  // The last one first.
 };
 
@@ -94,13 +94,10 @@ void Drawing::Configure() {
   const auto sometimes = [&](uint32_t per_mille, const auto&... words) {
     if (rng_.Chance(per_mille)) StrAppend(&line, " ", words...);
   };
-  founders_ = !defaults_ && rng_.Chance(refused_ ? 500 : 150);
-  nodes_ = founders_ ? 4 + rng_.Below(3) : OneOf<uint64_t>({3, 3, 3, 3, 3, 4, 5, 5});
-  // Four founders have no copy to spare, so the allowance would end the refusal at once.
-  if (refused_ && founders_ && nodes_ == 4) nodes_ = 6;
+  nodes_ = OneOf<uint64_t>({3, 3, 3, 3, 3, 4, 5, 5});
   StrAppend(&line, " nodes=", nodes_, " latency=", OneOf({100, 100, 500, 2000}),
             "us jitter=", OneOf({0, 100, 1000, 3000}), "us");
-  if (!founders_) StrAppend(&line, " bootstrap=", bootstrap_);
+  StrAppend(&line, " bootstrap=", bootstrap_);
   sometimes(300, "zones=", 2 + rng_.Below(2));
   sometimes(300, "drift=", rng_.Below(1000));
   sometimes(300, "sync-threads=32");
@@ -113,8 +110,7 @@ void Drawing::Configure() {
     sometimes(600, "quick-detection=on");
     sometimes(300, "rests=on");
   }
-  StrAppend(&line, founders_ ? " founders=on copies=" : " shards=",
-            founders_ ? (nodes_ == 6 ? 3 : 2) : 1 + rng_.Below(6));
+  StrAppend(&line, " shards=", 1 + rng_.Below(6));
   // A fast read may be stale if the reads are confirmed.
   const std::string reads = OneOf({"auto", "auto", "auto", "confirmed", "lease"});
   StrAppend(&line, " reads=", reads);
@@ -126,7 +122,7 @@ void Drawing::Configure() {
   sometimes(200, "max-voters=3");
   if (!refused_ && !rng_.Chance(600)) StrAppend(&line, " crash-evidence=off");
   // The check for rest expects the primaries to be spread over all nodes.
-  if (!founders_ && absl::StrContains(line, " zones=") && !absl::StrContains(line, " rests="))
+  if (absl::StrContains(line, " zones=") && !absl::StrContains(line, " rests="))
     sometimes(400, "primary-zones=zone-", rng_.Below(2));
 }
 
@@ -173,7 +169,7 @@ std::string Drawing::Fault(const ServerKind& kind, const std::string& victim, bo
   if (name == "clock") StrAppend(&line, " wall=", OneOf({"-1h", "-2m", "-5s", "5s", "2m", "1h"}));
   victims_.insert(victims_.begin(), victim);
   if (name == "reboot") return StrCat(line, " for=", 1 + rng_.Below(600), "ms");
-  if (!ends || name == "move" || name == "lost-machine" || name == "scale-in") return line;
+  if (!ends || name == "lost-machine" || name == "scale-in") return line;
   return StrCat(
       line, " for=",
       TimeText(rng_.Between(Milliseconds(1), OneOf({Seconds(1), Seconds(3), Seconds(8)}))));
@@ -458,10 +454,9 @@ FaultScript Drawing::Script() {
     for (const ServerKind& kind : AllServerKinds()) {
       if (!Applies(kind, group_) || IsStrain(kind.name)) continue;
       const std::string_view name = kind.name;
-      const bool likely = name == "aimed" || name == "join" || (name == "move" && founders_);
+      const bool likely = name == "aimed" || name == "join";
       const uint32_t chance = name == "disaster"                       ? (nodes_ > 3 ? 150 : 0)
                               : name == "backup" || name == "stranded" ? 60
-                              : name == "move" && !founders_           ? 0
                               : likely                                 ? 600
                                                                        : 150;
       if (measures ? kind.pause > 0 : rng_.Chance(chance)) kinds_.push_back(&kind);
@@ -496,7 +491,7 @@ FaultScript Drawing::Script() {
     Age();
   // The checks expect answers from any majority, and a single zone rightly gives none. With two
   // zones, or after a disaster, a single zone is often all that is left.
-  if (!defaults_ && !group_ && !founders_ && absl::StrContains(script_.cluster, " zones=3") &&
+  if (!defaults_ && !group_ && absl::StrContains(script_.cluster, " zones=3") &&
       !std::ranges::contains(kinds_, &KindNamed("disaster")) && rng_.Chance(500))
     StrAppend(&script_.cluster, " min-zones=2");
   std::ranges::stable_sort(script_.steps, {}, &FaultScript::Step::at);

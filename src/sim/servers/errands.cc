@@ -44,9 +44,6 @@ void Errands::RunCommand(const Command& step) {
 }
 
 void Errands::RepeatFailedCommands(absl::Duration limit) {
-  // With one shard in each process there is no placement, and a guest may refuse a handover.
-  if (setup_.founders)
-    std::erase_if(failed_, [](const std::string& one) { return one != "backup"; });
   if (failed_.contains("pause")) failed_.insert("resume");
   for (const char* command : {"pause", "resume", "backup", "handover", "rebalance"}) {
     if (!failed_.contains(command)) continue;
@@ -90,12 +87,8 @@ absl::Status Errands::Remove(ctl::Session& session, const Name& name) {
     return absl::CancelledError("left out");
   allowance_.OnHiddenLoss();
   allowance_.set_removing(true);
-  const NodeId id = all_.cluster.IdOf(name);
   absl::Status status = ctl::Remove(session, operator_.AddressOf(name));
   all_.cluster.Advance(absl::Milliseconds(500));
-  // The operator switches the machine off. Before the first record, nothing else shows the removal.
-  if (status.ok() && setup_.founders && all_.cluster.IdOf(name) == id && all_.cluster.DiskOf(name))
-    faults_.Abandon(name);
   allowance_.set_removing(false);
   return status;
 }

@@ -62,10 +62,8 @@ void Faults::Strike(const Command& step) {
 // Data in memory ends with its process.
 bool Faults::MayEnd(const Name& name) {
   if (all_.on_disk() || !all_.Serves(name)) return true;
-  // Founders take writes before their record, and seeds do not.
   const std::shared_ptr<const ClusterView> view = all_.cluster.node(name).view();
-  if (view->record() == nullptr)
-    return all_.site(name).options.founders.empty() || view->self().slot_count == 0;
+  if (view->record() == nullptr) return true;
   if (!allowance_.Steady() || !allowance_.MayLose()) return false;
   allowance_.OnHiddenLoss();
   return true;
@@ -144,8 +142,7 @@ bool Faults::LoseDisk(const Command& step, const Name& name) {
     Wipe(name);
     return true;
   }
-  if (!snapshots_.contains(name) || !allowance_.Steady() || !calm() || !site.guests.empty())
-    return false;
+  if (!snapshots_.contains(name) || !allowance_.Steady() || !calm()) return false;
   allowance_.OnHiddenLoss();
   rolled_back_ = true;
   all_.cluster.Crash(name);

@@ -52,7 +52,6 @@ constexpr ServerKind kServerKinds[] = {
     {"clock", "a wall clock is wrong", "clock N", 2},
     {"join", "a node joins, so that copies move and shards are split", "", 0},
     {"fill", "a slot grows large", "", 0},
-    {"move", "with founders: slots move", "move N", 0},
     {"operator", "clusterkit-ctl handover, rebalance, pause, resume and remove", "", 0},
     {"backup", "clusterkit-ctl backup, and a restore", "", 0},
     {"restore", "the cluster begins with a backup, amid restarts that may lack it", "", 0},
@@ -87,10 +86,10 @@ const ServerKind& KindNamed(std::string_view name) {
 
 bool Applies(const ServerKind& kind, bool group) {
   constexpr std::string_view kOfServices[] = {
-      "stranded",  "cut-port",  "client-link", "hung-disk",   "failed-disk", "failed-calls",
-      "full-disk", "slow-call", "bad-request", "burst",       "mass-expiry", "fill",
-      "move",      "operator",  "backup",      "clock",       "grey",        "late-peers",
-      "restore",   "newcomer",  "overload",    "busy-shards", "distance",    "noise"};
+      "stranded",  "cut-port",  "client-link", "hung-disk", "failed-disk", "failed-calls",
+      "full-disk", "slow-call", "bad-request", "burst",     "mass-expiry", "fill",
+      "operator",  "backup",    "clock",       "grey",      "late-peers",  "restore",
+      "newcomer",  "overload",  "busy-shards", "distance",  "noise"};
   constexpr std::string_view kOfGroups[] = {"scale-in", "group-restart", "config", "load"};
   return (group ? std::ranges::count(kOfServices, kind.name)
                 : std::ranges::count(kOfGroups, kind.name)) == 0;

@@ -32,7 +32,6 @@ Load::Load(Deployment& all, const RecordWatch& record, const SimulatedService& s
     clients_.push_back(std::make_unique<SimulatedClient>(
         all.cluster, Deployment::kOutside, seeds, rng_.Next(), number,
         ClientCoreOptions{.zone = absl::StrCat("zone-", number)}));
-  if (rng_.Chance(300)) clients_.back()->ActAsOlder();
 }
 
 void Load::Run(absl::Duration think) {

@@ -75,7 +75,7 @@ void Load::Wait(size_t client, SlotId slot) {
     if (result.ok() && *result != until_not) {
       Count(slot, start, /*write=*/false, *result, "a read that waited");
       Hear(client, slot, *result);
-    } else if (IsUnchanged(result.status()) && !clients_[client]->older()) {
+    } else if (IsUnchanged(result.status())) {
       CheckUnchanged(slot, known);
     }
     const bool has_cause = result.ok() ? *result != until_not

@@ -7,9 +7,6 @@
 #include "absl/strings/match.h"
 #include "absl/strings/str_cat.h"
 #include "engine/hosted/hosting.h"
-#include "model/guest.h"
-#include "server_core/settings.h"
-#include "service/single/guest_ports.h"
 #include "sim/ballast.h"
 #include "sim/servers/record_watch.h"
 #include "sim/slot_text.h"
@@ -27,12 +24,10 @@ record::VersionPtr AppliedVersion(Deployment& all) {
              : nullptr;
 }
 
-// The machine at which this node or guest runs now, or an empty name.
+// The machine at which this node runs now, or an empty name.
 Name RunsAt(Deployment& all, const NodeId& id) {
   const Name name = all.MachineOf(id);
-  if (!all.Serves(name)) return "";
-  const std::optional<PersistentState>& guest = all.site(name).guest_state;
-  return all.cluster.IdOf(name) == id || (guest && guest->self == id) ? name : "";
+  return all.Serves(name) && all.cluster.IdOf(name) == id ? name : "";
 }
 
 struct Tally {
@@ -94,47 +89,14 @@ std::string WhyHostedNotAtRest(Deployment& all, const std::vector<Name>& running
   return "";
 }
 
-std::string WhyGuestsNotAtRest(Deployment& all, const std::vector<Name>& running) {
-  std::set<Name> hosts;
-  for (const Name& name : running) {
-    if (all.site(name).guest_state || all.site(name).volume.shards.contains(GuestStoreId()))
-      hosts.insert(name);
-  }
-  const std::shared_ptr<const ClusterView> view = all.cluster.node(running.front()).view();
-  const auto copies = static_cast<size_t>(CopiesOfFounders(all.site(running.front()).options));
-  size_t guests = 0;
-  for (const NodeView* owner : view->slot_owners()) {
-    std::set<Name> ordinary, holders;
-    for (const auto& node : view->nodes()) {
-      if (node->shard != owner->shard || node->health != Health::kOnline) continue;
-      const Name name = all.MachineOf(node->id);
-      if (!holders.insert(name).second) return name + " has two copies of one shard";
-      if (!IsGuest(*node)) ordinary.insert(name);
-    }
-    guests += holders.size() - ordinary.size();
-    if (holders.size() > std::max(copies, ordinary.size())) return "a guest is needless";
-    const auto has_room = [&](const Name& name) {
-      return !holders.contains(name) && !hosts.contains(name);
-    };
-    if (holders.size() < copies && std::ranges::any_of(running, has_room))
-      return "a copy is missing";
-  }
-  return guests == hosts.size() ? "" : "a guest has files, and no shard";
-}
-
 std::shared_ptr<StateMachine> MachineAt(Deployment& all, const NodeId& holder,
-                                        const record::Row& row, const record::Content& content) {
+                                        const record::Row& row) {
   const Name name = RunsAt(all, holder);
   if (name.empty()) return nullptr;
-  return all.site(name).volume.Opened(content.hosted.empty() ? StoreOf(all, name, holder)
-                                                             : row.shard);
+  return all.site(name).volume.Opened(row.shard);
 }
 
 }  // namespace
-
-ShardId StoreOf(const Deployment& all, const Name& name, const NodeId& holder) {
-  return all.cluster.IdOf(name) == holder ? ShardId() : GuestStoreId();
-}
 
 std::string WhyNotWhole(Deployment& all) {
   const record::VersionPtr version = AppliedVersion(all);
@@ -151,7 +113,8 @@ std::string WhyNotWhole(Deployment& all) {
     if (content.Find(voter.node)->seat != voter) return "a voter has another life";
   }
   if (content.group) return "";
-  for (const record::Member& member : content.hosted.empty() ? content.members : content.hosted) {
+  if (content.hosted.empty()) return "there are no shards";
+  for (const record::Member& member : content.hosted) {
     const record::Row& row = *content.Find(member.shard);
     const Name name = RunsAt(all, RecordWatch::HolderOf(member.seat.node, row, content));
     if (name.empty() || !content.HasData(row)) continue;
@@ -164,7 +127,6 @@ std::string WhyNotWhole(Deployment& all) {
 std::string WhyNotAtRest(Deployment& all) {
   if (std::string why = WhyNotWhole(all); !why.empty()) return why;
   const record::VersionPtr version = AppliedVersion(all);
-  if (version->content->hosted.empty()) return WhyGuestsNotAtRest(all, all.Running());
   return WhyHostedNotAtRest(all, all.Running(), version->content->copies);
 }
 
@@ -183,7 +145,7 @@ std::string WhyCopiesDiffer(Deployment& all, const std::vector<SlotId>& slots) {
       const NodeId holder = RecordWatch::HolderOf(copy.node, row, content);
       const Name name = RunsAt(all, holder);
       if (name.empty()) continue;
-      const std::shared_ptr<StateMachine> machine = MachineAt(all, holder, row, content);
+      const std::shared_ptr<StateMachine> machine = MachineAt(all, holder, row);
       if (machine == nullptr) return name + " has not opened an in-sync copy";
       for (const SlotId slot : slots) {
         if (!own.Contains(slot)) continue;
@@ -202,7 +164,7 @@ std::string WhySessionsStay(Deployment& all, const std::vector<SlotId>& slots) {
   if (version == nullptr) return "there is no record";
   for (const record::Row& row : version->content->rows) {
     const NodeId holder = RecordWatch::HolderOf(row.primary, row, *version->content);
-    const auto machine = MachineAt(all, holder, row, *version->content);
+    const auto machine = MachineAt(all, holder, row);
     const SlotSet own = row.slots;
     for (const SlotId slot : slots) {
       if (machine == nullptr || !own.Contains(slot)) continue;

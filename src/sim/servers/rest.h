@@ -14,17 +14,13 @@ namespace clusterkit::sim {
 // All nodes are ready members, and each copy at a machine that runs is in sync.
 std::string WhyNotWhole(Deployment& all);
 
-// Beyond that, placement has reached its goals; or with one shard in each process, each shard has
-// its copies as far as there is room, and no guest is needless.
+// Beyond that, placement has reached its goals.
 std::string WhyNotAtRest(Deployment& all);
 
 // The in-sync copies of these slots are equal, and no node has found a difference.
 std::string WhyCopiesDiffer(Deployment& all, const std::vector<SlotId>& slots);
 // No primary has sessions of ballast in these slots.
 std::string WhySessionsStay(Deployment& all, const std::vector<SlotId>& slots);
-
-// With one shard in each process: the store of a machine's own node, or of its guest.
-ShardId StoreOf(const Deployment& all, const Name& name, const NodeId& holder);
 
 }  // namespace clusterkit::sim
 

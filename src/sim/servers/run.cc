@@ -13,6 +13,7 @@
 #include "absl/strings/str_join.h"
 #include "server_core/settings.h"
 #include "sim/ballast.h"
+#include "sim/checkers/checkers.h"
 #include "sim/servers/backups.h"
 #include "sim/servers/errands.h"
 #include "sim/servers/registers.h"
@@ -49,7 +50,6 @@ class ServerRun final : private Stage {
   void ExpectSpeed(const Name& slow, absl::Duration length);
   void WatchVerdicts();
   void Flood(const Command& step);
-  void MoveSlot(const Name& name);
   void ServeWithMajority(const std::vector<Name>& wanted);
   void KeepWithinPromise(std::set<Name>& broken);
   void AllowForSetsOfDownPrimaries(const std::set<Name>& broken, const std::set<Name>& down,
@@ -85,16 +85,12 @@ ServerRun::ServerRun(ServerSetup setup, SimulatedService service, bool trace)
     checkers_.AfterAction(Command::Parse("restore " + name));
   };
   faults_.on_full_disk = [this] { WatchSpace(); };
-  // Founders take writes before they have a record, which a repeat needs.
-  if (setup_.founders ||
-      setup_.options.service.max_remembered_bytes < ServiceOptions().max_remembered_bytes)
+  if (setup_.options.service.max_remembered_bytes < ServiceOptions().max_remembered_bytes)
     load_.ExpectForgetting();
   if (setup_.restored_bytes > 0) load_.ExpectRestored(setup_.restored_bytes);
   if (setup_.fast_reads) load_.ReadFast();
   if (setup_.all_reads) load_.UseAllReads();
-  // Founders answer writes before they have a token, and tell of those later.
-  if (setup_.all_reads && !setup_.founders)
-    all_.on_committed = std::bind_front(&Load::OnCommitted, &load_);
+  if (setup_.all_reads) all_.on_committed = std::bind_front(&Load::OnCommitted, &load_);
 }
 
 std::vector<Name> ServerRun::SeedsOfClients() const {
@@ -119,20 +115,19 @@ void ServerRun::OnWatch() {
   if (ends_pause_ && record_.newest() != nullptr && record_.newest()->content->paused) EndOrders();
 }
 
-// A new node cannot find its cluster if all of its seeds or founders are gone for good, or if it is
+// A new node cannot find its cluster if all of its seeds are gone for good, or if it is
 // its own only seed. Once its log asks for it, the operator restarts it with the members as seeds.
 void ServerRun::ReplaceLostSeeds(const Name& name) {
   Site& site = all_.site(name);
-  std::vector<Endpoint>& seeds = setup_.founders ? site.options.founders : site.options.seeds;
+  std::vector<Endpoint>& seeds = site.options.seeds;
   const auto is_gone = [&](const Endpoint& seed) {
-    return faults_.gone(seed.host) || (!setup_.founders && seed.host == name);
+    return faults_.gone(seed.host) || seed.host == name;
   };
   const auto has_record = [this](const Name& one) {
     return cluster_.node(one).view()->record() != nullptr;
   };
   if (!std::ranges::all_of(seeds, is_gone) || !faults_.calm() || !all_.Serves(name) ||
-      has_record(name) ||
-      !absl::StrContains(site.notices, setup_.founders ? "correct the list" : "seeds"))
+      has_record(name) || !absl::StrContains(site.notices, "seeds"))
     return;
   std::vector<Endpoint> members;
   for (const Name& other : all_.Running()) {
@@ -164,7 +159,7 @@ void ServerRun::GiveBackup(const Name& name, const std::string& which) {
 
 // A full disk alone stops no write of a cluster that has a copy to spare.
 void ServerRun::WatchSpace() {
-  if (terms_at_measure_ && faults_.count() == faults_at_measure_ + 1 && !setup_.founders &&
+  if (terms_at_measure_ && faults_.count() == faults_at_measure_ + 1 &&
       std::min(setup_.nodes, SeedsOf(setup_.options).copies) > setup_.options.node.min_copies)
     return;
   const auto is_full = [this](const Name& name) { return all_.site(name).faults.disk_full; };
@@ -190,8 +185,6 @@ bool ServerRun::Act(const Command& step) {
     ExpectSpeed(step.words()[0], step.Time("for", {}).value_or(absl::ZeroDuration()));
   } else if (what == "give-backup") {
     GiveBackup(step.words()[0], step.words()[1]);
-  } else if (what == "move") {
-    MoveSlot(step.words()[0]);
   } else if (what == "fill") {
     const SlotSet slots = ParseSlots(step.words()[0]).value_or(SlotSet());
     const int64_t most = (int64_t{1} << 26) / std::max(slots.Count(), 1);
@@ -235,19 +228,6 @@ void ServerRun::ExpectSpeed(const Name& slow, absl::Duration length) {
           {"latency-returns", absl::StrCat("a call for slot ", slot.value, " has waited for ",
                                            absl::FormatDuration(longest))});
   });
-}
-
-// With one shard in each process only the program moves slots. Some of these have counts.
-void ServerRun::MoveSlot(const Name& name) {
-  if (!all_.Serves(name) || cluster_.Paused(name)) return;
-  const std::shared_ptr<const ClusterView> view = cluster_.node(name).view();
-  const std::vector<const NodeView*>& owners = view->slot_owners();
-  SlotSet slots;
-  for (const SlotId slot : load_.UsedSlots()) {
-    if (view->OwnerOf(slot) == &view->self() && all_.rng.Chance(300)) slots.Add(slot);
-  }
-  if (!owners.empty())
-    all_.service(name).MoveSlots(slots, owners[all_.rng.Below(owners.size())]->id).IgnoreError();
 }
 
 // Overload may slow calls down: with a tiny log, a slow replica takes one write in each round trip.

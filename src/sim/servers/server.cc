@@ -6,7 +6,6 @@
 #include <vector>
 
 #include "absl/strings/str_cat.h"
-#include "base/status_macros.h"
 #include "server_core/settings.h"
 
 namespace clusterkit::sim {
@@ -19,33 +18,26 @@ SimulatedServer::SimulatedServer(Deployment& all, const Name& name)
       options_(site_.options),
       data_(OpenData()),
       copies_(all.cluster.NewTransport(name), &site_.faults),
-      room_(all.cluster, name, site_, copies_, rng_.Next()),
       port_(all.cluster, name) {
   // The kernel chooses a free port.
   if (options_.copies_port == 0)
     options_.copies_port = static_cast<uint16_t>(32768 + rng_.Below(16384));
   options_.service.on_notice = [this](const absl::Status& notice) { Notice(notice); };
-  if (!data_.ok()) return;
   core_ = std::make_unique<ServerCore>(
-      options_, *data_, ServerCore::Ports{ServicePorts(), &port_, [this] { Exit(); }});
+      options_, data_, ServerCore::Ports{ServicePorts(), &port_, [this] { Exit(); }});
 }
 
-absl::StatusOr<ServerData> SimulatedServer::OpenData() {
+ServerData SimulatedServer::OpenData() {
   const Ownership handlers = all_.make_handlers ? all_.make_handlers(name_) : Ownership();
   if (options_.node.group) return ServerData{.group = handlers};
   if (all_.make_handlers) options_.service.grants = handlers.grants;
   if (all_.on_committed) options_.service.on_committed = std::bind_front(all_.on_committed, name_);
-  Volume& volume = site_.volume;
-  if (site_.has_room) return ServerData::Open(volume, *volume.Stored(), !options_.seeds.empty());
-  ServerData data;
-  CLUSTERKIT_ASSIGN_OR_RETURN(data.owned, volume.Open(ShardId()));
-  data.one = data.owned.get();
-  return data;
+  return {.machines = &site_.volume};
 }
 
 Service::Ports SimulatedServer::ServicePorts() {
   Service::Ports ports;
-  ports.transport = room_.copies();
+  ports.transport = &copies_;
   ports.now = all_.cluster.ClockOf(name_);
   ports.post = [this](std::function<void()> then) { After(absl::ZeroDuration(), std::move(then)); };
   ports.seed = rng_.Next();
@@ -55,7 +47,6 @@ Service::Ports SimulatedServer::ServicePorts() {
              all_.cluster.DiskFaultsOf(name_).sync_latency + absl::Milliseconds(rng_.Below(5)));
   };
   ports.wall_clock = [this] { return all_.WallClock() + site_.wall_error; };
-  ports.guest = site_.has_room ? &room_ : nullptr;
   ports.run_together = site_.run_together;
   ports.calls = site_.calls;
   return ports;
@@ -79,24 +70,18 @@ std::vector<Endpoint> SimulatedServer::BusesOf(const std::string& host) const {
   return buses;
 }
 
-ServerCore::Contacts SimulatedServer::Contacts() {
-  ServerCore::Contacts contacts;
-  for (const Endpoint& founder : options_.founders)
-    contacts.founders.push_back(all_.BusOfFounder(founder.host));
-  if (options_.seeds.empty()) return contacts;
-  contacts.seeds = SeedsOf(options_);
-  contacts.seeds->look_up = [this](const Endpoint& seed, const Service::Seeds::Found& found) {
+Service::Seeds SimulatedServer::Seeds() {
+  Service::Seeds seeds = SeedsOf(options_);
+  seeds.look_up = [this](const Endpoint& seed, const Service::Seeds::Found& found) {
     After(rng_.Between(absl::ZeroDuration(), absl::Milliseconds(100)),
           [=, this] { found(BusesOf(seed.host)); });
   };
-  return contacts;
+  return seeds;
 }
 
 void SimulatedServer::Start() {
-  absl::Status status = data_.status();
-  if (status.ok())
-    status = core_->Start(&all_.cluster.node(name_), Contacts(),
-                          [this] { return options_.copies_port; });
+  const absl::Status status =
+      core_->Start(&all_.cluster.node(name_), Seeds(), [this] { return options_.copies_port; });
   started_ = status.ok();
   if (started_) return After(core_->tick_interval(), [this] { Tick(); });
   Notice(status);
@@ -109,9 +94,7 @@ void SimulatedServer::Tick() {
   After(core_->tick_interval(), [this] { Tick(); });
 }
 
-void SimulatedServer::OnEvent(const Event& event, Instant now) {
-  if (core_ != nullptr) core_->OnEvent(event, now);
-}
+void SimulatedServer::OnEvent(const Event& event, Instant now) { core_->OnEvent(event, now); }
 
 void SimulatedServer::Notice(const absl::Status& notice) {
   absl::StrAppend(&site_.notices, notice.message(), "\n");

@@ -8,7 +8,6 @@
 
 #include "server_core/server_core.h"
 #include "sim/servers/deployment.h"
-#include "sim/servers/guest_room.h"
 #include "sim/service_client.h"
 
 namespace clusterkit::sim {
@@ -35,9 +34,9 @@ class SimulatedServer final : public Observer {
     absl::AnyInvocable<void()> work, then;
   };
 
-  absl::StatusOr<ServerData> OpenData();
+  ServerData OpenData();
   Service::Ports ServicePorts();
-  ServerCore::Contacts Contacts();
+  Service::Seeds Seeds();
   std::vector<Endpoint> BusesOf(const std::string& host) const;
   void RunAside(const std::shared_ptr<Job>& job, absl::Duration after);
   void Tick();
@@ -52,11 +51,10 @@ class SimulatedServer final : public Observer {
   Site& site_;
   Rng rng_;
   ServerOptions options_;
-  const absl::StatusOr<ServerData> data_;
+  const ServerData data_;
   CuttablePort copies_;
-  SimulatedRoom room_;
   SimulatedPort port_;
-  std::unique_ptr<ServerCore> core_;  // Null if the data could not be opened.
+  std::unique_ptr<ServerCore> core_;
   bool started_ = false;
 };
 

@@ -18,7 +18,7 @@ namespace clusterkit::sim {
 namespace {
 
 constexpr char kServerKeys[] =
-    "seed=NUMBER nodes=COUNT zones=COUNT founders=SWITCH copies=COUNT shards=COUNT on-disk=SWITCH"
+    "seed=NUMBER nodes=COUNT zones=COUNT copies=COUNT shards=COUNT on-disk=SWITCH"
     " replace-after=TIME reads=auto|confirmed|lease fast-reads=SWITCH sync-threads=COUNT"
     " apply-threads=COUNT log-bytes=COUNT remembered-bytes=COUNT latency=TIME jitter=TIME"
     " drift=COUNT rests=SWITCH pause-limit=TIME faults=TEXT group=SWITCH releases=SWITCH"
@@ -54,7 +54,6 @@ const std::map<std::string, std::string>& ServerForms() {
       {"load", "[absurd]"},
       {"lose", "SERVER"},
       {"measure", ""},
-      {"move", "SERVER"},
       {"new-address", "SERVER for=TIME"},
       {"old-disk", "SERVER for=TIME"},
       {"partition", "SERVER... for=TIME"},
@@ -84,7 +83,7 @@ absl::Status ReadNumbers(const Command& command, ServerSetup& setup) {
   read("nodes", setup.nodes, 1, 10);
   read("zones", setup.zones, 0, 10);
   read("min-zones", service.placement.min_zones, 1, 2);
-  if (command.named().contains("copies")) read("copies", setup.options.copies.emplace(), 1, 10);
+  read("copies", setup.options.copies, 1, 10);
   read("shards", service.placement.shards, 1, PlacementOptions::kMaxShards);
   read("sync-threads", setup.sync_threads, 1, 256);
   read("apply-threads", setup.apply_threads, 1, 256);
@@ -100,13 +99,11 @@ absl::Status ReadNumbers(const Command& command, ServerSetup& setup) {
 ServerOptions ServerSetup::OptionsOf(int number) const {
   ServerOptions own = options;
   for (int i = 0; i < nodes; ++i)
-    (founders ? own.founders : own.seeds).push_back({absl::StrCat("n", i), ClientEndpoint(0).port});
-  if (!founders) {
-    own.bootstrap = manual ? BootstrapMode::kManual : BootstrapMode::kAutomatic;
-    // Without an operator, a later node counts all earlier ones. Otherwise new nodes at the
-    // addresses of all seeds could begin a second cluster.
-    own.expect = manual ? nodes : std::max(nodes, number + 1);
-  }
+    own.seeds.push_back({absl::StrCat("n", i), ClientEndpoint(0).port});
+  own.bootstrap = manual ? BootstrapMode::kManual : BootstrapMode::kAutomatic;
+  // Without an operator, a later node counts all earlier ones. Otherwise new nodes at the
+  // addresses of all seeds could begin a second cluster.
+  own.expect = manual ? nodes : std::max(nodes, number + 1);
   // The first members may all leave.
   if (group) own.seeds = {{Deployment::kAll, ClientEndpoint(0).port}};
   if (weights) own.service.placement.weight *= 1 + number % 3;
@@ -134,7 +131,6 @@ absl::StatusOr<ServerSetup> ReadServerSetup(const std::string& line,
   time("latency", setup.links.latency);
   time("jitter", setup.links.jitter);
   time("pause-limit", setup.pause_limit);
-  flag("founders", setup.founders);
   setup.manual = command.Named("bootstrap", "automatic") == "manual";
   flag("on-disk", setup.on_disk);
   flag("fast-reads", setup.fast_reads);
@@ -146,7 +142,6 @@ absl::StatusOr<ServerSetup> ReadServerSetup(const std::string& line,
   flag("weights", setup.weights);
   if (const std::string zones = command.Named("primary-zones", ""); !zones.empty())
     setup.options.service.placement.primary_zones = absl::StrSplit(zones, ',');
-  if (setup.group && setup.founders) return absl::InvalidArgumentError("a group has no founders");
   if (setup.group && setup.restored_bytes > 0)
     return absl::InvalidArgumentError("a group has no data to restore");
   if (setup.group && !command.named().contains("node-timeout"))
@@ -209,7 +204,7 @@ absl::Status CheckServerScript(const FaultScript& script) {
           actions, [&](const char* one) { return command.name() == one || command.HasWord(one); });
     };
     if (setup.group ? is_among({"bad-requests", "blameless", "burst", "busy", "ctl", "fast", "fill",
-                                "flood", "mass-expiry", "move", "write"})
+                                "flood", "mass-expiry", "write"})
                     : is_among({"config", "leave", "load", "replaced", "restart-all"})) {
       return absl::InvalidArgumentError(absl::StrCat(
           setup.group ? "a group has no such step: " : "this step needs group=on: ", step.line));

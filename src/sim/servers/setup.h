@@ -17,14 +17,14 @@ struct ServerSetup {
   uint64_t seed = 0;
   int nodes = 3;  // At the start.
   int zones = 0;  // Node n is in zone n modulo this. Zero: no node has a zone.
-  bool founders = false, on_disk = true, fast_reads = false;
+  bool on_disk = true, fast_reads = false;
   bool all_reads = false;  // Clients also wait for changes, read at replicas, and read pages.
   bool manual = false;     // The nodes wait for the operator's bootstrap.
   bool group = false;      // The processes are members of a Group.
   bool releases = false;   // The hosts have a handler for revocations, and may take long in it.
   bool waits_for_leases = true;
   bool weights = false;   // Node n has n modulo three, plus one, times the usual weight.
-  ServerOptions options;  // Without seeds, founders and zone.
+  ServerOptions options;  // Without seeds and zone.
   int sync_threads = 1, apply_threads = 1;
   LinkFaults links;
   int64_t drift_ppm = 0;  // Of each clock, at most.

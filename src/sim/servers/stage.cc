@@ -49,7 +49,7 @@ void Stage::Watch() {
 
 // The operator knows that this is a first start, and tries until a cluster exists.
 void Stage::OrderBootstrap() {
-  if (!setup_.manual || setup_.founders || record_.newest() != nullptr) return;
+  if (!setup_.manual || record_.newest() != nullptr) return;
   const std::vector<Name> running = all_.Running();
   if (running.empty()) return;
   cluster_.After(running.front(), absl::ZeroDuration(),

@@ -57,8 +57,7 @@ absl::StatusOr<std::unique_ptr<StateMachine>> Volume::Open(const ShardId& shard)
         std::make_shared<MachineOnDisk>(fresh, /*keeps_log=*/rng_.Chance(700));
   }
   opened_[shard] = machine;
-  auto faulty = std::make_unique<Owning<FaultyMachine>>(machine, machine.get(), &faults_,
-                                                        [] { return Instant(); });
+  auto faulty = std::make_unique<Owning<FaultyMachine>>(machine, machine.get(), &faults_);
   faulty->on_apply = on_apply;
   return std::unique_ptr<StateMachine>(std::move(faulty));
 }

@@ -49,7 +49,7 @@ class Load:
     """Runs until the end of a `with` block.
 
     One client reaches all nodes and outwaits any fault, so its waits are the cluster's pauses and
-    its counts are exact. Three more share the networks of the founders, and give up early. They
+    its counts are exact. Three more share the networks of the first nodes, and give up early. They
     contend with it for a few counters, where a deposed primary would show them stale counts.
     """
 
