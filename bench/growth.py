@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-"""A service with many shards in each process: growing, shrinking, losing machines, and its costs.
+"""A service: growing, shrinking, losing machines, and its costs.
 
   bench/growth.py --bin build/release/bin [--megabytes 1000] [--only grow|zones|rate|idle]
 
@@ -127,8 +127,8 @@ def zones(programs: pathlib.Path) -> None:
 def rate(programs: pathlib.Path) -> None:
     for name, kind in (("sharded_counter", "counter"), ("sharded_rocksdb", "store")):
         for many in (False, True, False, True):
-            with fleet.running(programs / name, 3) as nodes:
-                nodes.start(*nodes.ports, seeds=many)
+            with fleet.running(programs / name, 3, [f"--shards={12 if many else 1}"]) as nodes:
+                nodes.start(*nodes.ports)
                 first = fleet.Client(nodes, str)
                 first.answer("INCR x" if kind == "counter" else "SET x y")
                 time.sleep(3)
@@ -144,10 +144,9 @@ def idle(programs: pathlib.Path) -> None:
 
     for name in ("sharded_counter", "sharded_rocksdb"):
         for shards in (1, 12, 100):
-            with fleet.running(programs / name, 3, [f"--shards={shards}"] * (shards > 1)) as nodes:
-                nodes.start(*nodes.ports, seeds=shards > 1)
-                if shards > 1:
-                    nodes.settle()
+            with fleet.running(programs / name, 3, [f"--shards={shards}"]) as nodes:
+                nodes.start(*nodes.ports)
+                nodes.settle()
                 time.sleep(3)
                 pid = nodes.running[nodes.ports[1]].pid
                 before = ticks(pid)

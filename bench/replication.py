@@ -86,8 +86,7 @@ def floor(program: pathlib.Path, answer: str, in_flight: int, size: int, millis:
         return usage.ru_utime + usage.ru_stime
 
     before, ports = spent(), list(map(str, kvtools.free_ports(2)))
-    peers = [kvtools.spawn([str(program), "--peer", port], stdout=subprocess.PIPE,
-                           preexec_fn=kvtools.die_with_parent) for port in ports]
+    peers = [kvtools.spawn([str(program), "--peer", port], stdout=subprocess.PIPE) for port in ports]
     if not all(peer.stdout and peer.stdout.readline() for peer in peers):
         sys.exit("a peer of the floor has not started")
     sender = subprocess.run(
@@ -113,9 +112,10 @@ def table(rows: dict[str, Row], shape: tuple[int, int], arguments: argparse.Name
 
 def rates(program: pathlib.Path, arguments: argparse.Namespace) -> None:
     with many_shards(program, 3) as row:
-        rows = {"twelve shards": row,
-                "floor: bare sockets, echo": functools.partial(floor, program, "echo"),
-                "floor: bare sockets, ack": functools.partial(floor, program, "ack")}
+        rows: dict[str, Row] = {
+            "twelve shards": row,
+            "floor: bare sockets, echo": functools.partial(floor, program, "echo"),
+            "floor: bare sockets, ack": functools.partial(floor, program, "ack")}
         for shape in SHAPES:
             table(rows, shape, arguments)
 

@@ -1,6 +1,6 @@
 #!/usr/bin/env bash
-# What takes too long for every change. The sanitizers come first: all tests with ASan and UBSan, and
-# those with threads under TSan. Then come fuzzing, simulations of seeds that nobody has run yet,
+# What takes too long for every change. The sanitizers come first: all tests with ASan and UBSan,
+# and those with threads under TSan. Then come fuzzing, simulations of seeds that nobody has run,
 # planted mistakes, the models, the linters without their cache, packages, an upgrade from the
 # release, and real processes under faults (power cuts need root and loop devices). At the end are
 # the builds with other compilers, with the newest libraries, for arm64, and as a Conan package.

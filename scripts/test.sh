@@ -7,7 +7,7 @@
 #   scripts/test.sh --asan     instead the build with AddressSanitizer and UBSan, by clang
 #   scripts/test.sh --asan-library
 #                              the same at -O0, for the contract tests and the fuzz corpora alone
-#   scripts/test.sh --tsan     instead that with ThreadSanitizer, for all tests of programs with threads
+#   scripts/test.sh --tsan     instead that with ThreadSanitizer, for the tests of label threads
 #   scripts/test.sh --skipped  of the release build only what was skipped the last time
 #   scripts/test.sh -L unit    only tests whose label matches (unit contract scenario sim examples
 #                              process docs repo model consumer released threads ci)

@@ -296,7 +296,7 @@ class WithoutACluster(harness.ProcessTest):
             terminal.close()
 
     def test_what_makes_no_sense_is_refused(self):
-        for arguments, words in (((), "no address"), (("--often", "1"), "unknown option --often"),
+        for arguments, words in (((), "no address"), (("--often", "1"), "not expected: --often"),
                                  (("nowhere",), "'nowhere' is not [HOST:]PORT")):
             result = subprocess.run([TOP, *arguments], stdin=subprocess.DEVNULL,
                                     stdout=subprocess.PIPE, stderr=subprocess.PIPE, text=True,

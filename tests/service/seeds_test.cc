@@ -11,6 +11,7 @@
 
 #include "absl/strings/match.h"
 #include "absl/strings/str_cat.h"
+#include "clusterkit/service/report.h"
 #include "node/bootstrap/seeds.h"
 #include "service/seeded_nodes.h"
 #include "support/catch.h"

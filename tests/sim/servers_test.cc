@@ -215,7 +215,7 @@ TEST_CASE("a controller that cannot dial makes room for one that replaces a lost
 // The copy on n2 is removed a second before the disaster, and the planner then chooses n2 again.
 TEST_CASE("a recovery from a removed copy keeps the writes that the copy took while in sync") {
   const RunResult result = RunServerText(
-      "servers seed=95111395 nodes=5 latency=2000us jitter=0us zones=3 drift=241 shards=4 "
+      "servers seed=8 nodes=5 latency=2000us jitter=0us zones=3 drift=241 shards=4 "
       "reads=confirmed\n"
       "+18.026s join\n+18.121s link $controller all cut out\n"
       "+23.651s link $controller all cut out for=1472ms\n+24.669s busy $controller\n"

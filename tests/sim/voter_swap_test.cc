@@ -177,11 +177,11 @@ TEST_CASE("a node of release 0.3 is refused with a message, and gets no version 
   });
   f.BeginChange();
   f.older = {f.cluster.IdOf(f.leaving)};
-  f.cluster.Crash(f.leaving);
-  REQUIRE(f.cluster.Restart(f.leaving).ok());
+  for (const Name& name : f.cluster.names()) f.cluster.Crash(name, false, /*host_gone=*/true);
+  for (const Name& name : f.cluster.names()) REQUIRE(f.cluster.Restart(name).ok());
   f.cluster.Advance(absl::Seconds(5));
   CHECK(refusals.contains("0.4.0 or later"));
-  CHECK(f.Serves());
+  CHECK_FALSE(f.Votes(f.leaving));
   CHECK(f.saved_a_swap.contains(f.spare));
   CHECK_FALSE(f.saved_a_swap.contains(f.leaving));
 }

@@ -98,6 +98,7 @@ GateVerdict ClusterHost::Verdict(clusterkit::RouteDecision decision, std::string
 
 GateVerdict ClusterHost::Admit(const GateQuery& query, std::string* refusal) {
   const ClusterView& view = this->view();
+  replication_.safe_writes().set_alone(view.record() == nullptr && view.nodes().size() == 1);
   // A transaction that has to do with data too is judged by them.
   if ((query.flags & (kPubsub | kDataFlags)) == kPubsub) {
     return Verdict(RouteMessages(query), refusal);

@@ -36,7 +36,13 @@ bool SafeWrites::WantedBy(const Client& client, bool arrives) const {
   if (client.kind != ClientKind::kNormal) return false;
   // Who has asked is refused where they are off: this server may have lost the setting.
   if (client.safe_writes) return true;
-  const SafeWritesMode mode = server_.config().safe_writes_in_force();
+  // A lone node with a part of the slots has no metadata, and so no in-sync set. One copy is enough
+  // for `auto`, and each later replica gets this write with its snapshot.
+  const Config& config = server_.config();
+  if (alone_ && primary_.replicas().empty() && config.safe_writes == SafeWritesMode::kAuto &&
+      config.safe_writes_min_copies <= 1)
+    return false;
+  const SafeWritesMode mode = config.safe_writes_in_force();
   return mode == SafeWritesMode::kYes || (arrives && mode == SafeWritesMode::kOnRequest);
 }
 

@@ -35,6 +35,8 @@ class SafeWrites {
   // What the cluster says now. Call it when that has changed. True if the node has to hear that
   // this host goes by it.
   bool Follow(const clusterkit::ClusterView& view);
+  // Whether the node knows no other, and has no metadata. Call it before each command.
+  void set_alone(bool alone) { alone_ = alone; }
 
   // Whether all writes are to be safe, and the cluster has not switched that on for this shard.
   bool AwaitsCluster(const Client& client) const;
@@ -71,6 +73,7 @@ class SafeWrites {
   ReplicationPrimary& primary_;
   const DataState& data_;
   clusterkit::ShardCopies copies_;
+  bool alone_ = false;
   clusterkit::NodeId self_;
   uint64_t safe_ = 0;                          // offset
   uint64_t asked_ = 0;                         // offset up to which replicas were asked to confirm

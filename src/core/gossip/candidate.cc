@@ -5,7 +5,6 @@
 #include <variant>
 
 #include "core/effect_runner.h"
-#include "core/gossip/claims.h"
 #include "core/gossip/lease_grants.h"
 #include "core/heartbeats.h"
 #include "core/outbox.h"
@@ -25,7 +24,7 @@ struct NameOfStep {
 
 }  // namespace
 
-Candidate::Candidate(const Platform& platform, Voters& voters, LeaseGrants& grants, Claims& claims)
+Candidate::Candidate(const Platform& platform, Voters& voters, LeaseGrants& grants)
     : Part(platform),
       process_(platform.process),
       shard_(platform.shard),
@@ -34,8 +33,7 @@ Candidate::Candidate(const Platform& platform, Voters& voters, LeaseGrants& gran
       effects_(platform.effects),
       role_(platform.role),
       voters_(voters),
-      grants_(grants),
-      claims_(claims) {}
+      grants_(grants) {}
 
 void Candidate::Advance() {
   // Votes that were given in one shard elect nobody in another.

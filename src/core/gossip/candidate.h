@@ -18,11 +18,10 @@ namespace clusterkit {
 
 class Voters;
 class LeaseGrants;
-class Claims;
 
 class Candidate : private Part {
  public:
-  Candidate(const Platform& platform, Voters& voters, LeaseGrants& grants, Claims& claims);
+  Candidate(const Platform& platform, Voters& voters, LeaseGrants& grants);
 
   void Advance();
   uint64_t rounds() const { return rounds_; }  // Each round uses up an epoch.
@@ -51,7 +50,6 @@ class Candidate : private Part {
   OwnRole& role_;
   Voters& voters_;
   LeaseGrants& grants_;
-  Claims& claims_;
   uint64_t rounds_ = 0;
   ShardId round_shard_;  // The shard of the last round, which this node may have left since.
   // These voters had no link to this node when the last election began.

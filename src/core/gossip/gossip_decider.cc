@@ -26,7 +26,6 @@ GossipDecider::GossipDecider(const Platform& platform, std::optional<VoteLedgerS
       shard_(platform.shard),
       membership_(platform.membership),
       outbox_(platform.outbox),
-      heartbeats_(platform.heartbeats),
       effects_(platform.effects),
       peers_(platform.peers),
       role_(platform.role),
@@ -36,7 +35,7 @@ GossipDecider::GossipDecider(const Platform& platform, std::optional<VoteLedgerS
       claims_(platform),
       roles_(platform, voters_, claims_),
       acceptor_(platform, voters_, grants_, claims_),
-      candidate_(platform, voters_, grants_, claims_),
+      candidate_(platform, voters_, grants_),
       data_(platform, voters_),
       slots_(platform, voters_, claims_),
       forgetting_(platform) {}

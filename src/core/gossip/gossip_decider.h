@@ -71,7 +71,6 @@ class GossipDecider : public Decider, protected Part {
   OwnShard& shard_;
   Membership& membership_;
   Outbox& outbox_;
-  Heartbeats& heartbeats_;
   EffectRunner& effects_;
   Peers& peers_;
   OwnRole& role_;

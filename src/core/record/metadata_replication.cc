@@ -135,7 +135,9 @@ void MetadataReplication::Pack(Note& note, const NodeId& peer, const Note* stran
     if (version == nullptr) return;
     const bool is_too_large =
         base == nullptr && version->content->sparse && (sent_whole || !held.wants_whole);
-    if (is_too_large) {
+    // A peer that is yet to be refused for its release would save the version without the swap.
+    const bool is_unheard = version->voters.swap && stranger == nullptr && known == held_.end();
+    if (is_too_large || is_unheard) {
       version = nullptr;
       note.withholds = true;
     } else if (base != nullptr) {

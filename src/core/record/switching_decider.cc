@@ -259,7 +259,8 @@ Seal SwitchingDecider::OwnSeal() {
   seal.admitted = View().IsVoter(table_.self_id()) && !voters().coordinator().Abstaining();
   if (!Frozen()) return seal;
   const VoterMemory& voter = stored_->voter;
-  seal.admitted = voter.admitted && !voter.inherits && voter.lost.to_hear == 0;
+  seal.admitted = std::ranges::contains(stored_voters_, table_.self_id()) && voter.admitted &&
+                  !voter.inherits && voter.lost.to_hear == 0;
   seal.former_voters = stored_voters_.size();
   for (const VoteRecord& vote : stored_->votes) {
     if (vote.copies.term.value != 0 && seal.sets.size() < kMaxMembers)
