@@ -208,9 +208,9 @@ class ShardedRocksdb(Upgrade):
 
     def test_three_nodes(self) -> None:
         ports = kvtools.free_ports(3)
-        self.start_and_upgrade(ports, ports)
+        self.start_and_upgrade(ports, ["--seeds=" + ",".join(map(str, ports))])
 
-    def test_four_nodes_with_many_shards(self) -> None:
+    def test_four_nodes(self) -> None:
         ports = kvtools.free_ports(4)
         self.start_and_upgrade(ports, ["--seeds=" + ",".join(map(str, ports[:3])), "--shards=4"])
 

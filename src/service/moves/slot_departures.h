@@ -93,7 +93,7 @@ class SlotDepartures {
   MoveWindow window_;
   std::function<bool(SlotId)> released_ = [](SlotId) { return true; };
   MoveTargets targets_;
-  SlotStreams streams_{copy_, records_, effects_, &targets_, &window_};
+  SlotStreams streams_{copy_, records_, &targets_, &window_};
   // When slots were chosen last, how many were copied then, and how many were to leave.
   Instant chose_at_ = Instant::InfinitePast();
   std::pair<size_t, size_t> chose_;

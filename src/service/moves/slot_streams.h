@@ -57,11 +57,9 @@ struct SlotStream {
 class SlotStreams {
  public:
   // All arguments outlive this.
-  SlotStreams(ShardCopy* copy, MoveRecords* records, MoveEffects* effects, MoveTargets* targets,
-              MoveWindow* window)
+  SlotStreams(ShardCopy* copy, MoveRecords* records, MoveTargets* targets, MoveWindow* window)
       : copy_(copy),
         records_(records),
-        effects_(effects),
         targets_(targets),
         window_(window),
         noted_(copy->log().end().offset) {}
@@ -94,7 +92,6 @@ class SlotStreams {
 
   ShardCopy* copy_;
   MoveRecords* records_;
-  MoveEffects* effects_;
   MoveTargets* targets_;
   MoveWindow* window_;
   std::map<SlotId, SlotStream> departures_;
