@@ -13,9 +13,9 @@
 #include <optional>
 
 #include "absl/time/time.h"
-#include "clusterkit/node_core.h"
 #include "core/bytes.h"
 #include "core/lies.h"
+#include "core/node_core.h"
 #include "core/world.h"
 
 namespace {

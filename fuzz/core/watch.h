@@ -9,7 +9,6 @@
 #include "clusterkit/event.h"
 #include "clusterkit/message.h"
 #include "clusterkit/persistent_state.h"
-#include "clusterkit/sim/checkers.h"
 #include "clusterkit/time.h"
 #include "sim/checkers/checkers.h"
 

@@ -18,7 +18,7 @@
 
 #include "absl/functional/function_ref.h"
 #include "absl/status/status.h"
-#include "clusterkit/node_core.h"
+#include "core/node_core.h"
 #include "core/watch.h"
 
 namespace clusterkit::fuzz {

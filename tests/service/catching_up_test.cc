@@ -146,6 +146,22 @@ TEST_CASE("The followers try each query whose error may speak of the leader's co
   }
 }
 
+TEST_CASE("A call that a replica has got by a snapshot counts as untried, also on a new link") {
+  TestCopy leader(1), replica(2);
+  leader.Lead(1);
+  leader.Write(7, "x");
+  FailedCalls failed;
+  failed.OnFailed(leader.end(), absl::InternalError("input/output error"));
+  NodeId node;
+  node.bytes[0] = replica.name;
+  for (int link = 0; link < 2; ++link) {
+    Follow(replica, leader);
+    CHECK(failed.HasUntried(leader.feed->SkippedByAll({{node, replica.copy.number()}})));
+    leader.feed->OnLinkDown(replica.link());
+  }
+  CHECK_FALSE(failed.HasUntried(leader.end() - 1));
+}
+
 TEST_CASE("A former leader gives up its uncommitted records by their slots alone") {
   DiskCopy first(1), second(2);
   FillAndCommit(first, second);
