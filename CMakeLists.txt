@@ -37,6 +37,10 @@ if(CLUSTERKIT_SANITIZE)
   add_compile_options(-fsanitize=${CLUSTERKIT_SANITIZE} -fno-omit-frame-pointer
                       -fno-sanitize-recover=all)
   add_link_options(-fsanitize=${CLUSTERKIT_SANITIZE})
+  # kvserver replaces operator new, which clang's runtime for TSan does not allow.
+  if(CLUSTERKIT_SANITIZE STREQUAL "thread")
+    add_link_options($<$<CXX_COMPILER_ID:Clang>:-fno-sanitize-link-c++-runtime>)
+  endif()
 endif()
 
 # Where g++ inlines other than in a plain build, it sees uninitialised values inside <regex> and

@@ -69,6 +69,8 @@ class Watching(OperatedTest):
         self.start_node(self.ports[2], *self.arguments[2])
         self.wait_ok(self.ports[0], 3)
         self.assertEqual([get(port, "/readyz") for port in self.http], [(200, "ok\n")] * 3)
+        self.wait_status(self.ports[0], lambda status: not status["moves"] and all(
+            node["primaries"] == 2 for node in status["nodes"]), "the primaries are spread")
 
         with contextlib.closing(Client(self.ports[0], 20)) as client:
             answers = [client.ask(f"INCR {key}") for key in KEYS]

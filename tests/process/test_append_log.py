@@ -22,11 +22,15 @@ class AppendLog(harness.ProcessTest):
         return path
 
     def assert_survives_a_crash(self, server: Server) -> None:
-        before = server.call("DEBUG", "DIGEST"), server.call("DBSIZE")
+        def digest() -> tuple:
+            with server.connect(60) as connection:  # With a sanitizer, this takes seconds.
+                return connection.call("DEBUG", "DIGEST"), connection.call("DBSIZE")
+
+        before = digest()
         self.assertGreater(before[1], 0)
         server.kill()
         server.start()
-        self.assertEqual((server.call("DEBUG", "DIGEST"), server.call("DBSIZE")), before)
+        self.assertEqual(digest(), before)
 
     def test_each_policy_keeps_all_kinds_of_writes_through_crashes(self):
         for policy in ("always", "everysec", "no"):
