@@ -86,7 +86,8 @@ def floor(program: pathlib.Path, answer: str, in_flight: int, size: int, millis:
         return usage.ru_utime + usage.ru_stime
 
     before, ports = spent(), list(map(str, kvtools.free_ports(2)))
-    peers = [kvtools.spawn([str(program), "--peer", port], stdout=subprocess.PIPE) for port in ports]
+    peers = [kvtools.spawn([str(program), "--peer", port], stdout=subprocess.PIPE)
+             for port in ports]
     if not all(peer.stdout and peer.stdout.readline() for peer in peers):
         sys.exit("a peer of the floor has not started")
     sender = subprocess.run(

@@ -147,9 +147,12 @@ TEST_CASE("The followers try each query whose error may speak of the leader's co
 }
 
 TEST_CASE("A call that a replica has got by a snapshot counts as untried, also on a new link") {
-  TestCopy leader(1), replica(2);
+  DiskCopy leader(1), replica(2);
   leader.Lead(1);
   leader.Write(7, "x");
+  Sync(leader.copy);
+  leader.Restart();  // It forgets its log.
+  leader.feed.emplace(&leader.copy, Epoch{1}, kPatience);
   FailedCalls failed;
   failed.OnFailed(leader.end(), absl::InternalError("input/output error"));
   NodeId node;
