@@ -42,7 +42,7 @@ bool KnownLimits::MajoritiesMayMiss(const ClusterView& view) const {
 void KnownLimits::OnCommand(const Command& command) {
   if (command.name() != "forget") return;
   const Name& node = command.words()[0];
-  if (!cluster_.Running(node)) return;
+  if (!cluster_.Running(node) || cluster_.node(node).view()->record() != nullptr) return;
   // What went wrong before the command is not its consequence.
   if (split_ || (!asked_ && broken_())) return;
   asked_ = true;
