@@ -51,6 +51,18 @@ packages() {
     tests/consumer/debs.sh build/shared
 }
 
+# A seed or a script must mean the same run in each build, or a failure cannot be repeated.
+same_runs() {
+  local kind
+  for kind in --no-large --servers --groups --pods; do
+    cmp <("$bin/clusterkit-sim" "$kind" --seeds 0-1999 --print) \
+      <(build/asan/bin/clusterkit-sim "$kind" --seeds 0-1999 --print) || return
+    cmp <("$bin/clusterkit-sim" "$kind" --seeds 0-3 --no-coverage --jobs 1 --trace | grep '^+') \
+      <(build/asan/bin/clusterkit-sim "$kind" --seeds 0-3 --no-coverage --jobs 1 --trace |
+        grep '^+') || return
+  done
+}
+
 scripts/install_deps.sh --all
 stage "ASan and UBSan" scripts/test.sh "$asan"
 stage "TSan" scripts/test.sh --tsan "${tsan[@]}"
@@ -71,6 +83,8 @@ stage "simulation of groups" \
   logged groups "$bin/clusterkit-sim" --groups --seeds "$band" --out "$out/groups"
 stage "simulation of pods" \
   logged pods "$bin/clusterkit-sim" --pods --seeds "$band" --out "$out/pods"
+stage "the simulator by clang" scripts/build.sh asan clusterkit-sim
+stage "GCC and clang give the same runs" same_runs
 stage "faults against real processes: seed $first" logged nemesis \
   python3 -B tests/process/nemesis/run.py --seed "$first" --bin "$bin" --out "$out"
 stage "$cuts power cuts of real processes: seed $first" logged power \

@@ -9,6 +9,7 @@ clusterkit_library(core
   INTERNAL_API engine/group/load_estimate.h engine/health/commit_watch.h engine/health/exclusions.h
     engine/health/lag_meter.h engine/health/probations.h engine/health/progress_watch.h
     core/node_core.h engine/placement/plan.h engine/record/note.h
+    engine/gossip/vote_ledger.h engine/gossip/voter_admission.h
     engine/hosted/reports.h engine/shard/copy_sets.h model/shard_index.h wire/framed_stream.h
   SOURCES
     base/crc16.cc

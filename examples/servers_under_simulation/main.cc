@@ -11,7 +11,8 @@ int main(int argc, char** argv) {
   service.machines = [] { return std::make_unique<clusterkit::InMemory<Counters>>(); };
   service.request = [](clusterkit::Rng& rng) -> clusterkit::sim::ServiceUnderTest::Request {
     // Keys with the same {tag} are in one slot, so that requests meet.
-    const std::string key = "{" + std::to_string(rng.Below(5)) + "}" + std::to_string(rng.Below(3));
+    const uint64_t name = rng.Below(3), tag = rng.Below(5);
+    const std::string key = "{" + std::to_string(tag) + "}" + std::to_string(name);
     return {clusterkit::SlotForKey(key), /*write=*/rng.Chance(700), key};
   };
   return clusterkit::sim::CampaignMain(argc, argv, service);

@@ -84,15 +84,18 @@ std::string DrawClusterLine(Draft& d, uint64_t seed, const DrawOptions& options,
       absl::StrCat("cluster seed=", seed, " primaries=", d.primaries, " replicas=", d.replicas);
   if (d.witnesses > 0) absl::StrAppend(&line, " witnesses=", d.witnesses);
   if (d.vote_always) absl::StrAppend(&line, " voting=always");
-  absl::StrAppend(&line, on("uneven", 500), on("preloaded", d.large ? 1000 : 800));
+  const std::string preloaded = on("preloaded", d.large ? 1000 : 800);
+  absl::StrAppend(&line, on("uneven", 500), preloaded);
+  const uint64_t drift = rng.Below(1001);
+  const absl::Duration jitter = rng.Between(absl::ZeroDuration(), absl::Milliseconds(20));
+  const absl::Duration latency = rng.Between(absl::Milliseconds(1), absl::Milliseconds(5));
   absl::StrAppend(&line, " node-timeout=", Draft::Ms(d.node_timeout),
-                  " latency=", Draft::Ms(rng.Between(absl::Milliseconds(1), absl::Milliseconds(5))),
-                  " jitter=", Draft::Ms(rng.Between(absl::ZeroDuration(), absl::Milliseconds(20))),
-                  " drift=", rng.Below(1001));
+                  " latency=", Draft::Ms(latency), " jitter=", Draft::Ms(jitter), " drift=", drift);
   // Otherwise no copy gets too old in the time of a run.
   if (rng.Chance(300)) {
-    absl::StrAppend(&line, " validity-factor=", 1 + rng.Below(3), " validity-base=",
-                    Draft::Ms(rng.Between(absl::ZeroDuration(), absl::Seconds(2))));
+    const absl::Duration base = rng.Between(absl::ZeroDuration(), absl::Seconds(2));
+    absl::StrAppend(&line, " validity-factor=", 1 + rng.Below(3),
+                    " validity-base=", Draft::Ms(base));
   }
   if (rng.Chance(400) || options.safe_writes) {
     const uint64_t min_copies = 1 + rng.Below(2);
@@ -103,8 +106,10 @@ std::string DrawClusterLine(Draft& d, uint64_t seed, const DrawOptions& options,
     absl::StrAppend(&line, " use-record=on");
   }
   if (options.sparse) absl::StrAppend(&line, " max-mesh=0", seed % 3 == 0 ? "" : " max-voters=3");
-  absl::StrAppend(&line, on("crash-evidence", 700), on("full-coverage", 500), on("migration", 700),
-                  " barrier=", rng.Below(3), " faults=", absl::StrJoin(names, ","));
+  const uint64_t barrier = rng.Below(3);
+  const std::string migration = on("migration", 700), coverage = on("full-coverage", 500);
+  absl::StrAppend(&line, on("crash-evidence", 700), coverage, migration, " barrier=", barrier,
+                  " faults=", absl::StrJoin(names, ","));
   return line;
 }
 

@@ -65,7 +65,8 @@ void ReplicaLeftBehind(Draft& d, absl::Duration behind, absl::Duration gap, absl
 
 void LeftBehind(Draft& d) {
   // Now and then for several times as long as a copy may be old.
-  const absl::Duration behind = d.Length() * (d.rng.Chance(125) ? 6 : 1), gap = d.Length() / 8,
+  const int factor = d.rng.Chance(125) ? 6 : 1;
+  const absl::Duration behind = d.Length() * factor, gap = d.Length() / 8,
                        rest = d.rng.Between(2 * d.node_timeout, 6 * d.node_timeout);
   if (d.replicas > 0 && d.rng.Chance(330)) return ReplicaLeftBehind(d, behind, gap, rest);
   PrimaryLeftBehind(d, behind, gap, rest);

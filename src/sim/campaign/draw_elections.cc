@@ -32,8 +32,10 @@ std::string Strike(Draft& d) {
       return absl::StrCat("heal ; ", back, " crash $node ; 2s restart $node");
     case 4:
       return absl::StrCat("reset-links $node ", d.Any(), " ; ", back, " heal");
-    case 5:
-      return absl::StrCat("partition {$node ", d.Any(), " | ", d.Any(), "} ; ", back, " heal");
+    case 5: {
+      const std::string other = d.Any();
+      return absl::StrCat("partition {$node ", d.Any(), " | ", other, "} ; ", back, " heal");
+    }
     default:
       return absl::StrCat("disk $node sync=", slow, " ; ", slow, " disk $node");
   }
@@ -42,7 +44,8 @@ std::string Strike(Draft& d) {
 // The moments at which a vote or a lease hangs in the balance are too short to be hit by chance.
 void AtElection(Draft& d) {
   static const char* const kOccasions[] = {"vote", "vote", "election", "win"};
-  d.Now(absl::StrCat("arm ", kOccasions[d.rng.Below(std::size(kOccasions))], " ", Strike(d)));
+  const std::string strike = Strike(d);
+  d.Now(absl::StrCat("arm ", kOccasions[d.rng.Below(std::size(kOccasions))], " ", strike));
   // An election needs a reason.
   const std::string victim = d.AnyPrimary();
   switch (d.rng.Below(5)) {
@@ -67,8 +70,9 @@ void NewsCut(Draft& d) {
   static const char* const kOccasions[] = {"vote", "win", "win"};
   const std::string victim = d.AnyPrimary();
   const absl::Duration length = d.rng.Between(2 * d.node_timeout, 8 * d.node_timeout);
-  d.Now(absl::StrCat("arm ", kOccasions[d.rng.Below(std::size(kOccasions))], " ",
-                     Sides(d, victim, "$node"), " ; ", Draft::Ms(length), " heal"));
+  const std::string sides = Sides(d, victim, "$node");
+  d.Now(absl::StrCat("arm ", kOccasions[d.rng.Below(std::size(kOccasions))], " ", sides, " ; ",
+                     Draft::Ms(length), " heal"));
   d.Now(absl::StrCat("partition {", victim, "}"));
   d.After(2 * d.node_timeout + length, "heal");
   d.Undisturbed(2 * d.node_timeout + length);

@@ -56,7 +56,8 @@ void LostMachine(Draft& d) {
   const absl::Duration length = d.Length();
   d.After(length, "restart " + name);
   d.After(length, absl::StrCat("meet ", name, " ", other));
-  d.After(length + d.Length() / 4, absl::StrCat("replicate ", name, " ", d.AnyPrimary()));
+  const std::string primary = d.AnyPrimary();
+  d.After(length + d.Length() / 4, absl::StrCat("replicate ", name, " ", primary));
 }
 
 void DamagedFile(Draft& d) {
@@ -96,9 +97,9 @@ void FailingDisk(Draft& d) {
 }
 
 void Clock(Draft& d) {
-  d.Now(absl::StrCat("clock ", d.Any(),
-                     " ahead=", Draft::Ms(d.rng.Between(absl::ZeroDuration(), absl::Hours(1))),
-                     " drift=", static_cast<int64_t>(d.rng.Below(2001)) - 1000));
+  const int64_t drift = static_cast<int64_t>(d.rng.Below(2001)) - 1000;
+  const absl::Duration ahead = d.rng.Between(absl::ZeroDuration(), absl::Hours(1));
+  d.Now(absl::StrCat("clock ", d.Any(), " ahead=", Draft::Ms(ahead), " drift=", drift));
 }
 
 void Addresses(Draft& d) {

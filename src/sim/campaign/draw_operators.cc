@@ -13,10 +13,14 @@ namespace clusterkit::sim {
 namespace {
 
 void Slot(Draft& d) {
-  d.Now(absl::StrCat(d.rng.Chance(500) ? "delslots " : "addslots ", d.Any(), " ", d.Slots()));
+  const std::string slots = d.Slots(), name = d.Any();
+  d.Now(absl::StrCat(d.rng.Chance(500) ? "delslots " : "addslots ", name, " ", slots));
 }
 
-void Import(Draft& d) { d.Now(absl::StrCat("import ", d.Any(), " ", d.Slots())); }
+void Import(Draft& d) {
+  const std::string slots = d.Slots();
+  d.Now(absl::StrCat("import ", d.Any(), " ", slots));
+}
 
 // Two primaries, as at the beginning, and slots that the first probably owns.
 struct Journey {
@@ -57,7 +61,8 @@ void MoveByHand(Draft& d) {
 
 void Failover(Draft& d) {
   static const char* const kModes[] = {"", "", "", " force", " takeover"};
-  d.Now(absl::StrCat("failover ", d.Any(), kModes[d.rng.Below(std::size(kModes))]));
+  const char* const mode = kModes[d.rng.Below(std::size(kModes))];
+  d.Now(absl::StrCat("failover ", d.Any(), mode));
 }
 
 void HandOver(Draft& d) { d.Now("handover " + d.Any()); }
@@ -91,12 +96,15 @@ void Meet(Draft& d) {
   d.Now(absl::StrCat("meet ", a, " ", b));
 }
 
-void Reset(Draft& d) { d.Now(absl::StrCat("reset ", d.Any(), d.rng.Chance(500) ? " hard" : "")); }
+void Reset(Draft& d) {
+  const bool hard = d.rng.Chance(500);
+  d.Now(absl::StrCat("reset ", d.Any(), hard ? " hard" : ""));
+}
 
 void Epochs(Draft& d) {
-  d.Now(d.rng.Chance(800)
-            ? "bump " + d.Any()
-            : absl::StrCat("set-config-epoch ", d.Any(), " epoch=", 1 + d.rng.Below(9)));
+  if (d.rng.Chance(800)) return d.Now("bump " + d.Any());
+  const uint64_t epoch = 1 + d.rng.Below(9);
+  d.Now(absl::StrCat("set-config-epoch ", d.Any(), " epoch=", epoch));
 }
 
 void Overrule(Draft& d) { d.Now("overrule " + d.Any()); }
@@ -114,9 +122,11 @@ void ReconfigureNumber(Draft& d, const std::string& name) {
     case 1:
       return d.Now(absl::StrCat("reconfigure ", name, " hostname=",
                                 d.rng.Chance(300) ? "" : absl::StrCat("h", d.rng.Below(100))));
-    case 2:
-      return d.Now(absl::StrCat("reconfigure ", name, " name=n", d.rng.Below(100), " tag=t",
-                                d.rng.Below(4), ":", d.rng.Below(1000)));
+    case 2: {
+      const uint64_t value = d.rng.Below(1000), tag = d.rng.Below(4);
+      return d.Now(absl::StrCat("reconfigure ", name, " name=n", d.rng.Below(100), " tag=t", tag,
+                                ":", value));
+    }
     case 3:
       return d.Now(absl::StrCat("reconfigure ", name, " client-port=", 20000 + d.rng.Below(1000)));
     default:

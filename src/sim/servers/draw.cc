@@ -35,6 +35,10 @@ class Drawing {
   T OneOf(std::initializer_list<T> all) {
     return all.begin()[rng_.Below(all.size())];
   }
+  std::string Delays() {
+    const int jitter = OneOf({0, 100, 1000, 3000});
+    return StrCat(" latency=", OneOf({100, 100, 500, 2000}), "us jitter=", jitter, "us");
+  }
   std::string AnyNode() {
     return rng_.Chance(250) ? "$controller" : StrCat("n", rng_.Below(nodes_));
   }
@@ -95,8 +99,7 @@ void Drawing::Configure() {
     if (rng_.Chance(per_mille)) StrAppend(&line, " ", words...);
   };
   nodes_ = OneOf<uint64_t>({3, 3, 3, 3, 3, 4, 5, 5});
-  StrAppend(&line, " nodes=", nodes_, " latency=", OneOf({100, 100, 500, 2000}),
-            "us jitter=", OneOf({0, 100, 1000, 3000}), "us");
+  StrAppend(&line, " nodes=", nodes_, Delays());
   StrAppend(&line, " bootstrap=", bootstrap_);
   sometimes(300, "zones=", 2 + rng_.Below(2));
   sometimes(300, "drift=", rng_.Below(1000));
@@ -133,9 +136,7 @@ void Drawing::ConfigureGroup() {
   };
   nodes_ = OneOf<uint64_t>({3, 3, 3, 4, 4, 5, 6});
   timeout_ = Options::ForGroup().node_timeout;
-  StrAppend(&line, " group=on bootstrap=", bootstrap_, " nodes=", nodes_,
-            " latency=", OneOf({100, 100, 500, 2000}), "us jitter=", OneOf({0, 100, 1000, 3000}),
-            "us");
+  StrAppend(&line, " group=on bootstrap=", bootstrap_, " nodes=", nodes_, Delays());
   sometimes(300, "zones=", 2 + rng_.Below(2));
   sometimes(300, "drift=", rng_.Below(10000));
   sometimes(300, "weights=on");
@@ -302,7 +303,8 @@ void Drawing::Other(std::string_view kind, absl::Duration at) {
     Add(at, Fault(KindNamed("cut-port"), StrCat("n", victim), /*ends=*/false));
     Add(at + Milliseconds(50), "write");
   } else if (kind == "grey") {
-    Grey(at, StrCat("n", rng_.Below(nodes_)), rng_.Between(Seconds(2), Seconds(10)));
+    const absl::Duration length = rng_.Between(Seconds(2), Seconds(10));
+    Grey(at, StrCat("n", rng_.Below(nodes_)), length);
   } else if (IsStrain(kind)) {
     DrawStrain({kind, nodes_, at, rng_.Between(Seconds(2), Seconds(8))}, rng_, script_);
   } else if (kind == "late-peers") {
@@ -321,11 +323,13 @@ void Drawing::Other(std::string_view kind, absl::Duration at) {
   } else if (kind == "burst" || kind == "mass-expiry") {
     Add(at, std::string(kind));
   } else if (kind == "fill") {
-    Add(at, StrCat("fill ", rng_.Below(kSlotCount), " bytes=", 1 + rng_.Below(500000)));
+    const uint64_t bytes = 1 + rng_.Below(500000);
+    Add(at, StrCat("fill ", rng_.Below(kSlotCount), " bytes=", bytes));
   } else if (kind == "operator") {
     const std::string command =
         OneOf({"handover", "handover", "remove", "remove", "rebalance", "pause", "resume"});
-    Add(at, StrCat("ctl ", AnyNode(), " ", command, command == "remove" ? " " + AnyNode() : ""));
+    const std::string whom = command == "remove" ? " " + AnyNode() : "";
+    Add(at, StrCat("ctl ", AnyNode(), " ", command, whom));
   } else if (kind == "backup") {
     if (std::ranges::none_of(script_.steps,
                              [](const auto& step) { return step.line.ends_with("backup"); }))
@@ -333,9 +337,10 @@ void Drawing::Other(std::string_view kind, absl::Duration at) {
   } else if (kind == "group-restart") {
     Add(at, StrCat("restart-all ", OneOf({"stop", "stop", "crash", "wipe"})));
   } else if (kind == "config") {
-    for (uint64_t left = 1 + rng_.Below(4); left > 0; --left)
-      Add(at + rng_.Between({}, Milliseconds(left * left)),
-          StrCat("config ", AnyNode(), OneOf({"", " if"})));
+    for (uint64_t left = 1 + rng_.Below(4); left > 0; --left) {
+      const std::string condition = OneOf({"", " if"}), node = AnyNode();
+      Add(at + rng_.Between({}, Milliseconds(left * left)), StrCat("config ", node, condition));
+    }
   } else if (kind == "load") {
     Add(at, OneOf({"load", "load", "load absurd"}));
   } else if (kind == "aimed" && group_) {
@@ -345,8 +350,8 @@ void Drawing::Other(std::string_view kind, absl::Duration at) {
   } else if (kind == "aimed") {
     const std::string moment = OneOf({"founding", "split", "handoff", "handoff", "handover",
                                       "election", "election", "copy", "voters"});
-    Aim(moment == "founding" || rng_.Chance(500) ? absl::ZeroDuration() : at, moment,
-        rng_.Chance(800));
+    const bool ends = rng_.Chance(800);
+    Aim(moment == "founding" || rng_.Chance(500) ? absl::ZeroDuration() : at, moment, ends);
   }
 }
 
@@ -409,8 +414,8 @@ void Drawing::Age() {
   const absl::Duration rested = formed + timeout_ + Seconds(1);
   for (FaultScript::Step& step : script_.steps) step.at += rested - formed;
   Add(formed, "stop $controller for=100ms");
-  Add(rested - Seconds(1),
-      StrCat("disk n", rng_.Below(nodes_), " slow sync=", 5 + rng_.Below(26), "ms"));
+  const uint64_t sync_ms = 5 + rng_.Below(26);
+  Add(rested - Seconds(1), StrCat("disk n", rng_.Below(nodes_), " slow sync=", sync_ms, "ms"));
 }
 
 void Drawing::Storm() {
@@ -433,8 +438,9 @@ void Drawing::Storm() {
     const uint64_t first = rng_.Below(nodes_);
     for (uint64_t left = std::max<uint64_t>(nodes_ - 2 - rng_.Below(2), 1); left > 0; --left)
       StrAppend(&lost, " n", (first + left) % nodes_);
+    const bool replaced = group_ && rng_.Chance(500);
     return Add(end, StrCat("disaster", lost, rng_.Chance(400) ? " isolated" : "",
-                           group_ && rng_.Chance(500) ? " replaced" : ""));
+                           replaced ? " replaced" : ""));
   }
   for (uint64_t node = 0, first = rng_.Below(nodes_); node < nodes_; ++node)
     victims_.push_back(StrCat("n", (first + node) % nodes_));

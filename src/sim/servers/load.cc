@@ -45,7 +45,8 @@ void Load::Think(int caller) {
                const Done again = [this, caller] { Think(caller); };
                if (!think_) return again();
                if (caller < kCallersOfService && service_.request) return CallService(again);
-               CallCount(DrawSlot(), /*write=*/rng_.Chance(800), again);
+               const bool write = rng_.Chance(800);
+               CallCount(DrawSlot(), write, again);
              });
 }
 
