@@ -17,7 +17,7 @@ SIMULATOR = "clusterkit-sim"
 SCENARIOS = "scenario_test"
 KINDS = {
     "unit": ["node_test", "service_unit_test", "unit_test"],
-    "scenario": [SCENARIOS, "service_sim_test", "deployment_test", "sim_test"],
+    "scenario": [SCENARIOS, "deployment_test", "sim_test"],
     "script": [SIMULATOR],
     "campaign": [SIMULATOR],
     "servers": [SIMULATOR],
