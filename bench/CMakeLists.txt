@@ -3,13 +3,26 @@
 clusterkit_not_quick(call_counter client_load digests etcd_load floor_load hot_paths lossy_week
   nats_load noisy_week ownership placement replication session_load slow_node)
 
+find_package(CLI11 REQUIRED)
+add_library(bench_arguments STATIC arguments.cc)
+target_link_libraries(bench_arguments PRIVATE CLI11::CLI11)
+target_compile_features(bench_arguments PUBLIC cxx_std_20)
+target_compile_options(bench_arguments PRIVATE -O0)
+clusterkit_warnings(bench_arguments)
+
+if(TARGET sim_support)
+  add_executable(mass_failure mass_failure.cc)
+  target_link_libraries(mass_failure PRIVATE bench_arguments sim_support)
+  clusterkit_warnings(mass_failure)
+endif()
+
 add_executable(sim_speed sim_speed.cc)
-target_link_libraries(sim_speed PRIVATE clusterkit::sim absl::str_format)
+target_link_libraries(sim_speed PRIVATE bench_arguments clusterkit::sim absl::str_format)
 clusterkit_warnings(sim_speed)
 
 add_executable(lossy_week lossy_week.cc)
 target_include_directories(lossy_week PRIVATE ${PROJECT_SOURCE_DIR}/src)
-target_link_libraries(lossy_week PRIVATE clusterkit::sim)
+target_link_libraries(lossy_week PRIVATE bench_arguments clusterkit::sim)
 clusterkit_warnings(lossy_week)
 
 # These programs use internal symbols, which shared libraries do not export.
@@ -17,13 +30,13 @@ if(NOT BUILD_SHARED_LIBS)
   foreach(program noisy_week slow_node)
     add_executable(${program} ${program}.cc)
     target_include_directories(${program} PRIVATE ${PROJECT_SOURCE_DIR}/src)
-    target_link_libraries(${program} PRIVATE clusterkit::sim)
+    target_link_libraries(${program} PRIVATE bench_arguments clusterkit::sim)
     clusterkit_warnings(${program})
   endforeach()
 endif()
 
 add_executable(links links.cc)
-target_link_libraries(links PRIVATE clusterkit::tls clusterkit::uv)
+target_link_libraries(links PRIVATE bench_arguments clusterkit::tls clusterkit::uv)
 clusterkit_warnings(links)
 
 find_package(benchmark)
@@ -40,12 +53,12 @@ target_include_directories(placement PRIVATE ${PROJECT_SOURCE_DIR}/src)
 clusterkit_warnings(placement)
 
 add_executable(safe_writes safe_writes.cc)
-target_link_libraries(safe_writes PRIVATE Threads::Threads)
+target_link_libraries(safe_writes PRIVATE bench_arguments Threads::Threads)
 clusterkit_warnings(safe_writes)
 
 if(TARGET clusterkit_server)
   add_executable(session_load session_load.cc)
-  target_link_libraries(session_load PRIVATE clusterkit::client)
+  target_link_libraries(session_load PRIVATE bench_arguments clusterkit::client)
   clusterkit_warnings(session_load)
   add_executable(ownership ownership.cc)
   target_include_directories(ownership PRIVATE ${PROJECT_SOURCE_DIR}/src
@@ -59,16 +72,17 @@ endif()
 
 if(TARGET clusterkit_server AND TARGET clusterkit_rocksdb)
   add_executable(client_load client_load.cc)
-  target_link_libraries(client_load PRIVATE clusterkit::client clusterkit::rocksdb
+  target_link_libraries(client_load PRIVATE bench_arguments clusterkit::client clusterkit::rocksdb
     clusterkit::server)
+  target_include_directories(client_load PRIVATE ${PROJECT_SOURCE_DIR}/src)
   clusterkit_warnings(client_load)
   add_executable(floor_load floor_load.cc)
-  target_link_libraries(floor_load PRIVATE clusterkit::rocksdb Threads::Threads)
+  target_link_libraries(floor_load PRIVATE bench_arguments clusterkit::rocksdb Threads::Threads)
   clusterkit_warnings(floor_load)
 endif()
 
 add_executable(nats_load nats_load.cc)
-target_link_libraries(nats_load PRIVATE absl::strings Threads::Threads)
+target_link_libraries(nats_load PRIVATE bench_arguments absl::strings Threads::Threads)
 clusterkit_warnings(nats_load)
 
 # A sanitizer replaces the same functions.
@@ -87,10 +101,10 @@ find_package(PkgConfig REQUIRED)
 pkg_check_modules(BENCH_GRPC QUIET IMPORTED_TARGET grpc++)
 if(BENCH_GRPC_FOUND AND NOT CLUSTERKIT_SANITIZE AND NOT CLUSTERKIT_FUZZ)
   add_executable(etcd_load etcd_load.cc)
-  target_link_libraries(etcd_load PRIVATE PkgConfig::BENCH_GRPC absl::strings)
+  target_link_libraries(etcd_load PRIVATE bench_arguments PkgConfig::BENCH_GRPC absl::strings)
   clusterkit_warnings(etcd_load)
 endif()
 
 add_executable(digests digests.cc)
-target_link_libraries(digests PRIVATE clusterkit::sim absl::str_format)
+target_link_libraries(digests PRIVATE bench_arguments clusterkit::sim absl::str_format)
 clusterkit_warnings(digests)

@@ -30,12 +30,14 @@
 
 #include "absl/strings/str_cat.h"
 #include "absl/time/clock.h"
+#include "arguments.h"
 #include "clusterkit/client/client.h"
 #include "clusterkit/random.h"
 #include "clusterkit/server/server.h"
 #include "empty_machine.h"
 #include "key_store.h"
 #include "load.h"
+#include "ops/address_text.h"
 #include "wakes.h"
 
 namespace clusterkit::bench {
@@ -143,24 +145,30 @@ int List(Client& client) {
 }
 
 int RunClient(int argc, char** argv) {
+  std::string mode, load_or_count;
+  int seconds_or_size = 0;
+  std::vector<std::string> addresses;
+  ReadArguments(argc, argv,
+                {{"mode", &mode},
+                 {"in-flight-or-count", &load_or_count},
+                 {"seconds-or-size", &seconds_or_size},
+                 {"addresses", &addresses}});
   std::vector<Endpoint> seeds;
-  for (int i = 4; i < argc; ++i) {
-    const std::string address = argv[i];
-    const size_t colon = address.rfind(':');
-    seeds.push_back({colon == std::string::npos ? "127.0.0.1" : address.substr(0, colon),
-                     static_cast<uint16_t>(std::stoi(address.substr(colon + 1)))});
+  for (const std::string& address : addresses) {
+    const absl::StatusOr<Endpoint> seed = ReadAddress(address);
+    if (!seed.ok()) return std::cerr << seed.status().message() << "\n", 2;
+    seeds.push_back(*seed);
   }
   const auto client = Client::Connect(seeds);
   if (!client.ok()) return std::cerr << client.status() << "\n", 1;
   if (const auto first = (*client)->Read("key", "key"); !first.ok())
     return std::cerr << first.status() << "\n", 1;
-  const std::string_view mode = argv[1];
   if (mode == "wake" || mode == "idle")
-    RunWaiters(**client, mode == "idle", std::stoi(argv[2]), std::stoi(argv[3]));
-  if (mode == "fill") return Fill(**client, std::stoi(argv[2]), std::stoi(argv[3]));
+    RunWaiters(**client, mode == "idle", std::stoi(load_or_count), seconds_or_size);
+  if (mode == "fill") return Fill(**client, std::stoi(load_or_count), seconds_or_size);
   if (mode == "list") return List(**client);
   const bool put = mode != "get";
-  Load load(std::stoi(argv[3]), [&](Load& own, const std::string& key, auto began) {
+  Load load(seconds_or_size, [&](Load& own, const std::string& key, auto began) {
     const auto done = [&own, began](const Client::Result& result) {
       own.OnEnd(result.ok(), began);
     };
@@ -168,7 +176,7 @@ int RunClient(int argc, char** argv) {
                                    : (*client)->ReadAsync(key, key, done);
     if (!taken.ok()) own.OnEnd(false, began);
   });
-  load.RunAndPrint(argv[2]);
+  load.RunAndPrint(load_or_count);
   std::_Exit(0);  // Open calls refer to the load.
 }
 
@@ -213,9 +221,7 @@ int main(int argc, char** argv) {
   namespace bench = clusterkit::bench;
   const std::string_view mode = argc > 3 ? argv[1] : "";
   if (mode == "floor") return bench::RunFloor(std::stoi(argv[2]), std::stoi(argv[3]));
-  // "--client" is "put".
-  const std::set<std::string_view> of_clients = {"put",  "get",  "wake",    "idle",
-                                                 "fill", "list", "--client"};
+  const std::set<std::string_view> of_clients = {"put", "get", "wake", "idle", "fill", "list"};
   const bool calls = of_clients.contains(mode);
   return calls ? bench::RunClient(argc, argv) : bench::RunNode(argc, argv);
 }

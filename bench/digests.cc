@@ -7,9 +7,10 @@
 #include <cstdint>
 #include <iostream>
 #include <string>
+#include <utility>
 
-#include "absl/strings/numbers.h"
 #include "absl/strings/str_format.h"
+#include "arguments.h"
 #include "clusterkit/sim/campaign.h"
 #include "clusterkit/sim/servers.h"
 
@@ -26,16 +27,16 @@ uint64_t DigestOf(const std::string& text) {
 }  // namespace
 
 int main(int argc, char** argv) {
-  const std::string kind = argc == 4 ? argv[1] : "";
-  uint64_t first = 0, last = 0;
-  if ((kind != "nodes" && kind != "servers") || !absl::SimpleAtoi(argv[2], &first) ||
-      !absl::SimpleAtoi(argv[3], &last)) {
-    std::cerr << "usage: digests nodes|servers FIRST_SEED LAST_SEED\n";
-    return 2;
-  }
+  std::string kind;
+  int64_t first = 0, last = 0;
+  clusterkit::bench::ReadArguments(
+      argc, argv,
+      {{.name = "kind", .value = &kind, .choices = {"nodes", "servers"}},
+       {"first-seed", &first},
+       {"last-seed", &last}});
   sim::RunOptions options;
   options.trace = true;
-  for (uint64_t seed = first; seed <= last; ++seed) {
+  for (auto seed = static_cast<uint64_t>(first); std::cmp_less_equal(seed, last); ++seed) {
     const sim::FaultScript script =
         kind == "servers" ? sim::DrawServerScript(seed) : sim::DrawScript(seed, {.large = false});
     const sim::RunResult result = sim::RunScript(script, options);

@@ -13,6 +13,7 @@
 #include <memory>
 #include <string>
 
+#include "arguments.h"
 #include "load.h"
 #include "wakes.h"
 
@@ -101,28 +102,30 @@ void RunWatches(grpc::GenericStub& stub, int waiters, int keys) {
   std::_Exit(heard ? 0 : 1);  // The stream is open.
 }
 
-int RunEtcdLoad(char** argv) {
-  const bool put = std::string(argv[1]) == "put";
-  const auto channel = grpc::CreateChannel(argv[4], grpc::InsecureChannelCredentials());
+int RunEtcdLoad(int argc, char** argv) {
+  std::string mode, load_or_waiters, address;
+  int seconds_or_keys = 0;
+  ReadArguments(argc, argv,
+                {{.name = "mode", .value = &mode, .choices = {"put", "get", "wake"}},
+                 {"in-flight-or-waiters", &load_or_waiters},
+                 {"seconds-or-keys", &seconds_or_keys},
+                 {"address", &address}});
+  const bool put = mode == "put";
+  const auto channel = grpc::CreateChannel(address, grpc::InsecureChannelCredentials());
   if (!channel->WaitForConnected(std::chrono::system_clock::now() + std::chrono::seconds(10)))
-    return std::cerr << "no etcd answers at " << argv[4] << "\n", 1;
+    return std::cerr << "no etcd answers at " << address << "\n", 1;
   grpc::GenericStub stub(channel);
-  if (std::string(argv[1]) == "wake") RunWatches(stub, std::stoi(argv[2]), std::stoi(argv[3]));
-  Load load(std::stoi(argv[3]), [&](Load& own, const std::string& key, auto began) {
+  if (mode == "wake") RunWatches(stub, std::stoi(load_or_waiters), seconds_or_keys);
+  Load load(seconds_or_keys, [&](Load& own, const std::string& key, auto began) {
     const std::string value(put ? NextValue() : "");
     CallEtcd(stub, key, put ? &value : nullptr,
              [&own, began](const grpc::Status& status) { own.OnEnd(status.ok(), began); });
   });
-  load.RunAndPrint(argv[2]);
+  load.RunAndPrint(load_or_waiters);
   std::_Exit(0);  // Open calls refer to the load.
 }
 
 }  // namespace
 }  // namespace clusterkit::bench
 
-int main(int argc, char** argv) {
-  if (argc == 5) return clusterkit::bench::RunEtcdLoad(argv);
-  std::cerr
-      << "usage: etcd_load put|get IN_FLIGHT SECONDS HOST:PORT, or wake WAITERS KEYS HOST:PORT\n";
-  return 2;
-}
+int main(int argc, char** argv) { return clusterkit::bench::RunEtcdLoad(argc, argv); }

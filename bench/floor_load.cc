@@ -18,6 +18,7 @@
 #include <thread>
 #include <vector>
 
+#include "arguments.h"
 #include "clusterkit/random.h"
 #include "key_store.h"
 #include "plain_socket.h"
@@ -172,8 +173,14 @@ int main(int argc, char** argv) {
   namespace bench = clusterkit::bench;
   const std::string_view mode = argc > 1 ? argv[1] : "";
   if (mode == "node") bench::FloorNode({argv + 2, argv + argc}).Run();
-  if (mode != "put" || argc < 5)
-    return std::cerr << "say node OTHER_HOST..., or put IN_FLIGHT SECONDS HOST...\n", 2;
-  bench::RunFloorLoad(std::stoi(argv[2]), std::stoi(argv[3]), {argv + 4, argv + argc});
+  std::string put;
+  int in_flight = 0, seconds = 0;
+  std::vector<std::string> hosts;
+  bench::ReadArguments(argc, argv,
+                       {{.name = "mode", .value = &put, .choices = {"put", "node"}},
+                        {"in-flight", &in_flight},
+                        {"seconds", &seconds},
+                        {"hosts", &hosts}});
+  bench::RunFloorLoad(in_flight, seconds, hosts);
   return 0;
 }

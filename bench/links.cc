@@ -11,6 +11,7 @@
 #include <string>
 #include <vector>
 
+#include "arguments.h"
 #include "clusterkit/tls/tls.h"
 #include "clusterkit/uv/uv.h"
 
@@ -60,14 +61,12 @@ double ProcessorSeconds() {
 }  // namespace
 
 int main(int argc, char** argv) {
-  constexpr char kUsage[] = "usage: links NODES [cluster.pem]\n";
-  const std::string first_word = argc > 1 ? argv[1] : "";
-  if (first_word == "--help" || first_word == "-h") return std::cout << kUsage, 0;
-  const int count = argc > 1 ? std::atoi(argv[1]) : 0;
-  if (count < 2) return std::cerr << kUsage, 2;
+  int count = 0;
+  std::string pem;
+  clusterkit::bench::ReadArguments(argc, argv, {{"nodes", &count, 2}, {"[pem-file]", &pem}});
   std::unique_ptr<clusterkit::tls::Channels> security;
-  if (argc > 2) {
-    auto loaded = clusterkit::tls::Channels::Load({argv[2], argv[2], argv[2]});
+  if (!pem.empty()) {
+    auto loaded = clusterkit::tls::Channels::Load({pem, pem, pem});
     if (!loaded.ok()) return std::cerr << loaded.status() << "\n", 1;
     security = *std::move(loaded);
   }

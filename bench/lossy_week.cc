@@ -9,7 +9,7 @@
 #include <string>
 #include <variant>
 
-#include "absl/strings/numbers.h"
+#include "arguments.h"
 #include "clusterkit/sim/cluster.h"
 #include "sim/data_plane.h"
 
@@ -19,15 +19,12 @@ int main(int argc, char** argv) {
   using clusterkit::sim::Cluster;
 
   double days = 7;
-  uint32_t loss = 10;
-  int nodes = 3;
-  const bool understood = argc <= 4 && (argc < 2 || absl::SimpleAtod(argv[1], &days)) &&
-                          (argc < 3 || absl::SimpleAtoi(argv[2], &loss)) &&
-                          (argc < 4 || absl::SimpleAtoi(argv[3], &nodes));
-  if (!understood || nodes < 3 || nodes % 3 != 0 || loss >= 1000) {
-    std::cout << "usage: lossy_week [DAYS [LOSS PER MILLE [NODES, a multiple of 3]]]\n";
-    return std::string(argv[1]) == "--help" ? 0 : 2;
-  }
+  int per_mille = 10, nodes = 3;
+  clusterkit::bench::ReadArguments(
+      argc, argv,
+      {{"[days]", &days}, {"[loss-per-mille]", &per_mille, 0, 999}, {"[nodes]", &nodes, 3}});
+  if (nodes % 3 != 0) return std::cerr << "the number of nodes must be a multiple of 3\n", 2;
+  const auto loss = static_cast<uint32_t>(per_mille);
 
   clusterkit::Options options;
   options.safe_writes = options.confirms_reads = true;

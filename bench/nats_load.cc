@@ -7,6 +7,7 @@
 #include <string>
 #include <string_view>
 
+#include "arguments.h"
 #include "load.h"
 #include "plain_socket.h"
 
@@ -45,8 +46,13 @@ void RunNatsLoad(int in_flight, int seconds, const std::string& host) {
 }  // namespace clusterkit::bench
 
 int main(int argc, char** argv) {
-  if (argc != 5 || std::string_view(argv[1]) != "put")
-    return std::cerr << "usage: nats_load put IN_FLIGHT SECONDS HOST\n", 2;
-  clusterkit::bench::RunNatsLoad(std::stoi(argv[2]), std::stoi(argv[3]), argv[4]);
+  std::string mode, host;
+  int in_flight = 0, seconds = 0;
+  clusterkit::bench::ReadArguments(argc, argv,
+                                   {{.name = "mode", .value = &mode, .choices = {"put"}},
+                                    {"in-flight", &in_flight},
+                                    {"seconds", &seconds},
+                                    {"host", &host}});
+  clusterkit::bench::RunNatsLoad(in_flight, seconds, host);
   return 0;
 }

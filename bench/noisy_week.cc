@@ -12,8 +12,8 @@
 #include <string>
 #include <vector>
 
-#include "absl/strings/numbers.h"
 #include "absl/strings/str_cat.h"
+#include "arguments.h"
 #include "engine/hosted/hosting.h"
 #include "sim/servers/deployment.h"
 #include "sim/servers/registers.h"
@@ -101,14 +101,10 @@ int Run(double days, uint32_t loss, int rate) {
 
 int main(int argc, char** argv) {
   double days = 7;
-  uint32_t loss = 1;
-  int rate = 10;
-  const bool understood = argc <= 4 && (argc < 2 || absl::SimpleAtod(argv[1], &days)) &&
-                          (argc < 3 || absl::SimpleAtoi(argv[2], &loss)) &&
-                          (argc < 4 || absl::SimpleAtoi(argv[3], &rate));
-  if (!understood || !(days >= 0 && days <= 1000) || loss >= 1000 || rate < 1) {
-    std::cout << "usage: noisy_week [DAYS [LOSS PER MILLE [WRITES A SECOND]]]\n";
-    return std::string(argv[1]) == "--help" ? 0 : 2;
-  }
-  return clusterkit::sim::Run(days, loss, rate);
+  int loss = 1, rate = 10;
+  clusterkit::bench::ReadArguments(argc, argv,
+                                   {{"[days]", &days, 0, 1000},
+                                    {"[loss-per-mille]", &loss, 0, 999},
+                                    {"[writes-a-second]", &rate, 1}});
+  return clusterkit::sim::Run(days, static_cast<uint32_t>(loss), rate);
 }

@@ -27,6 +27,8 @@
 #include <utility>
 #include <vector>
 
+#include "arguments.h"
+
 namespace {
 
 using Clock = std::chrono::steady_clock;
@@ -107,15 +109,17 @@ class Client {
 }  // namespace
 
 int main(int argc, char** argv) {
-  constexpr char kUsage[] = "usage: safe_writes KIND PORT CLIENTS SECONDS [tagged]\n";
-  const std::string first_word = argc > 1 ? argv[1] : "";
-  if (first_word == "--help" || first_word == "-h") return std::cout << kUsage, 0;
-  const bool tagged = argc == 6 && std::string(argv[5]) == "tagged";
-  if (argc != 5 && !tagged) return std::cerr << kUsage, 2;
-  const std::string kind = argv[1];
-  const auto port = static_cast<uint16_t>(std::atoi(argv[2]));
-  const int clients = std::atoi(argv[3]);
-  const Clock::time_point end = Clock::now() + std::chrono::seconds(std::atoi(argv[4]));
+  std::string kind, tag;
+  int port_number = 0, clients = 0, seconds = 0;
+  clusterkit::bench::ReadArguments(argc, argv,
+                                   {{"kind", &kind},
+                                    {"port", &port_number, 1, 65535},
+                                    {"clients", &clients, 1},
+                                    {"seconds", &seconds, 1},
+                                    {.name = "[keys]", .value = &tag, .choices = {"tagged"}}});
+  const bool tagged = !tag.empty();
+  const auto port = static_cast<uint16_t>(port_number);
+  const Clock::time_point end = Clock::now() + std::chrono::seconds(seconds);
   std::vector<std::vector<double>> took(static_cast<size_t>(clients));
   std::vector<std::thread> threads;
   for (int i = 0; i < clients; ++i) {
@@ -136,7 +140,7 @@ int main(int argc, char** argv) {
   }
   std::sort(all.begin(), all.end());
   const auto at = [&](size_t per_mille) { return all[(all.size() - 1) * per_mille / 1000]; };
-  std::cout << all.size() / static_cast<size_t>(std::atoi(argv[4])) << " writes/s, median "
+  std::cout << all.size() / static_cast<size_t>(seconds) << " writes/s, median "
             << static_cast<int>(at(500)) << " us, 99% " << static_cast<int>(at(990)) << " us\n";
   return 0;
 }

@@ -13,24 +13,26 @@
 #include <semaphore>
 #include <string>
 
-#include "absl/strings/numbers.h"
 #include "absl/strings/str_cat.h"
 #include "absl/time/clock.h"
+#include "arguments.h"
 #include "clusterkit/client/client.h"
 
 int main(int argc, char** argv) {
-  const auto number = [&](int index) {
-    int64_t value = 0;
-    return index < argc && absl::SimpleAtoi(argv[index], &value) ? value : 0;
-  };
-  const int64_t in_flight = number(3), keys = number(5), seconds = number(6), end = number(7);
-  if (argc < 7 || in_flight < 1 || keys < 1 || number(4) < 0)
-    return std::cerr << "say PORT NAME IN_FLIGHT BYTES KEYS SECONDS [END]\n", 2;
-  const auto client =
-      clusterkit::Client::Connect({{"127.0.0.1", static_cast<uint16_t>(number(1))}});
+  std::string name;
+  int64_t port = 0, in_flight = 0, bytes = 0, keys = 0, seconds = 0, end = 0;
+  clusterkit::bench::ReadArguments(argc, argv,
+                                   {{"port", &port, 1, 65535},
+                                    {"name", &name},
+                                    {"in-flight", &in_flight, 1},
+                                    {"bytes", &bytes},
+                                    {"keys", &keys, 1},
+                                    {"seconds", &seconds},
+                                    {"[end]", &end}});
+  const auto client = clusterkit::Client::Connect({{"127.0.0.1", static_cast<uint16_t>(port)}});
   if (!client.ok()) return std::cerr << client.status() << "\n", 1;
 
-  std::string value(number(4), ' ');  // RocksDB cannot compress it.
+  std::string value(bytes, ' ');  // RocksDB cannot compress it.
   std::ranges::generate(value, std::mt19937(std::random_device()()));
   std::counting_semaphore<> room(in_flight);
   std::mutex mutex;
@@ -48,7 +50,7 @@ int main(int argc, char** argv) {
       longest = std::max(longest, absl::Now() - began);
       room.release();
     };
-    const std::string key = absl::StrCat(argv[2], next % keys);
+    const std::string key = absl::StrCat(name, next % keys);
     const int64_t span = end > 0 ? std::max<int64_t>(1, end - absl::ToUnixSeconds(began)) : 86400;
     const absl::Status taken =
         (*client)->WriteAsync(key, absl::StrCat(span, " ", key, " ", value), count);

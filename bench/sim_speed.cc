@@ -22,9 +22,9 @@
 #include <vector>
 
 #include "../src/sim/zones.h"
-#include "absl/strings/numbers.h"
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_format.h"
+#include "arguments.h"
 #include "clusterkit/sim/cluster.h"
 
 namespace {
@@ -32,24 +32,6 @@ namespace {
 using clusterkit::Options;
 using clusterkit::sim::Cluster;
 using Flags = std::map<std::string, int64_t>;
-
-bool ParseFlags(int argc, char** argv, Flags& flags) {
-  for (int i = 1; i < argc; ++i) {
-    const std::string argument = argv[i];
-    if (argument == "--record") {
-      flags[argument] = 1;
-      continue;
-    }
-    const size_t equals = argument.find('=');
-    const std::string name = argument.substr(0, equals);
-    if (!flags.contains(name) || equals == std::string::npos ||
-        !absl::SimpleAtoi(argument.substr(equals + 1), &flags[name])) {
-      std::cerr << "not understood: " << argument << "\n";
-      return false;
-    }
-  }
-  return true;
-}
 
 // Runs `phase` and prints what it did in which time. Returns the seconds of CPU time.
 double Measure(const std::string& name, Cluster& cluster, const std::function<void()>& phase) {
@@ -165,17 +147,14 @@ int RunWithRecord(const Flags& flags) {
 }  // namespace
 
 int main(int argc, char** argv) {
-  Flags flags = {{"--nodes", 200},
-                 {"--seconds", 30},
-                 {"--node-timeout-ms", 2000},
-                 {"--seed", 1},
-                 {"--record", 0}};
-  if (argc > 1 && (argv[1] == std::string("--help") || argv[1] == std::string("-h"))) {
-    std::cout << "usage: sim_speed";
-    for (const auto& [name, value] : flags) std::cout << " [" << name << "=" << value << "]";
-    return std::cout << "\n", 0;
-  }
-  if (!ParseFlags(argc, argv, flags)) return 2;
+  Flags flags = {{"--nodes", 200}, {"--seconds", 30}, {"--node-timeout-ms", 2000}, {"--seed", 1}};
+  bool record = false;
+  clusterkit::bench::ReadArguments(argc, argv,
+                                   {{"--nodes", &flags["--nodes"]},
+                                    {"--seconds", &flags["--seconds"]},
+                                    {"--node-timeout-ms", &flags["--node-timeout-ms"]},
+                                    {"--seed", &flags["--seed"]},
+                                    {"--record", &record}});
 
   Options options;
   options.node_timeout = absl::Milliseconds(flags["--node-timeout-ms"]);
@@ -185,7 +164,7 @@ int main(int argc, char** argv) {
 
   std::cout << absl::StrFormat("%-8s %12s %10s %16s %14s %14s\n", "phase", "virtual s", "CPU s",
                                "virtual s/CPU s", "frames/CPU s", "steps/CPU s");
-  if (flags["--record"] != 0) return RunWithRecord(flags);
+  if (record) return RunWithRecord(flags);
   absl::Status formed;
   Measure("form", cluster, [&] { formed = Form(cluster, {primaries, 1, /*preloaded=*/true}); });
   if (!formed.ok()) {

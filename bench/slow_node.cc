@@ -13,8 +13,8 @@
 #include <utility>
 #include <vector>
 
-#include "absl/strings/numbers.h"
 #include "absl/strings/str_join.h"
+#include "arguments.h"
 #include "sim/servers/deployment.h"
 #include "sim/servers/registers.h"
 #include "sim/servers/setup.h"
@@ -113,14 +113,13 @@ int CountSlowWrites(const Impairment& impair, uint64_t seed) {
 
 int main(int argc, char** argv) {
   auto faults = clusterkit::sim::Impairments();
-  if (argc > 2) std::erase_if(faults, [&](const auto& fault) { return fault.first != argv[2]; });
+  std::vector<std::string> names;
+  for (const auto& [name, impair] : faults) names.emplace_back(name);
   int seeds = 3;
-  if (argc > 3 || faults.empty() || (argc > 1 && !absl::SimpleAtoi(argv[1], &seeds)) || seeds < 1) {
-    std::cout << "usage: slow_node [SEEDS [FAULT]]\nfaults:";
-    for (const auto& [name, impair] : clusterkit::sim::Impairments()) std::cout << " " << name;
-    std::cout << "\n";
-    return std::string(argv[1]) == "--help" ? 0 : 2;
-  }
+  std::string only;
+  clusterkit::bench::ReadArguments(
+      argc, argv, {{"[seeds]", &seeds, 1}, {.name = "[fault]", .value = &only, .choices = names}});
+  if (!only.empty()) std::erase_if(faults, [&](const auto& fault) { return fault.first != only; });
   for (const auto& [name, impair] : faults) {
     std::vector<int> counts;
     for (int seed = 1; seed <= seeds; ++seed)

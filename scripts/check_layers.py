@@ -182,7 +182,8 @@ class Checker:
         for path in cpp_files(self.root, "include", "src"):
             self.check_library_file(path)
         for path in cpp_files(self.root, "examples"):
-            self.check_host_file(path)
+            if path.parent.name != "clusterkit_top":  # A tool of the project, and no host.
+                self.check_host_file(path)
         for path in cpp_files(self.root, "tests", "fuzz", "bench"):
             self.check_test_file(path)
         return self.violations

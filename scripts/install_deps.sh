@@ -20,7 +20,8 @@ build=(libc6-dev binutils make ninja-build ccache pkg-config libabsl-dev libprot
        libcli11-dev liblzf-dev python3 openssl)
 demo=(redis-tools libsqlite3-dev)
 test=(catch2 libbenchmark-dev redis-server spin python3-redis python3-yaml iproute2 librocksdb-dev
-      python3-protobuf python3-setuptools python3-wheel python3-gevent python3-gunicorn curl git)
+      python3-protobuf python3-setuptools python3-wheel python3-gevent python3-gunicorn
+      python3-prometheus-client curl git)
 extra=(clang-22 libclang-rt-22-dev clang-format-22 clang-tidy-22 llvm-22 flake8 mypy shellcheck
        gcovr doxygen graphviz mscgen chromium dpkg-dev file libgrpc++-dev protobuf-compiler-grpc
        nftables e2fsprogs postgresql libpq-dev)

@@ -6,8 +6,8 @@ if(NOT CLUSTERKIT_TOP)
   return()
 endif()
 
-# Of the JSON libraries that Debian has, nlohmann-json: it is released regularly, and it can parse
-# without exceptions and without recursion, which matters for what comes from a network.
+# Of the JSON libraries that Debian has, nlohmann-json: it is released regularly, and it parses
+# without recursion, which matters for what comes from a network.
 pkg_check_modules(TOP_NCURSES IMPORTED_TARGET ncursesw)
 find_package(nlohmann_json QUIET)
 find_package(CLI11 QUIET)
@@ -35,7 +35,6 @@ add_library(clusterkit_top_lib STATIC
   arguments.h
   differences.cc
   differences.h
-  json_reader.h
   layout.cc
   layout.h
   line.cc
@@ -59,6 +58,8 @@ add_library(clusterkit_top_lib STATIC
 )
 # Headers are included as "clusterkit_top/<name>.h".
 target_include_directories(clusterkit_top_lib PUBLIC ${CMAKE_CURRENT_SOURCE_DIR}/..)
+# The tool reads an address as clusterkit-ctl does.
+target_include_directories(clusterkit_top_lib PRIVATE ${PROJECT_SOURCE_DIR}/src)
 target_compile_features(clusterkit_top_lib PUBLIC cxx_std_20)
 target_link_libraries(clusterkit_top_lib PRIVATE CLI11::CLI11 PUBLIC
   clusterkit::core

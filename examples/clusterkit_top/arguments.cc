@@ -5,8 +5,8 @@
 #include <utility>
 
 #include "absl/status/status.h"
-#include "absl/strings/numbers.h"
 #include "absl/strings/str_cat.h"
+#include "ops/address_text.h"
 
 namespace clusterkit_top {
 namespace {
@@ -18,26 +18,11 @@ constexpr double kShortest = 0.1, kLongest = 60;
 }  // namespace
 
 absl::StatusOr<Address> ParseAddress(const std::string& text) {
-  const auto bad = [&text] {
-    return absl::InvalidArgumentError(absl::StrCat("'", text, "' is not [HOST:]PORT"));
-  };
-  const size_t colon = text.rfind(':');
-  Address address{"127.0.0.1", 0};
-  if (colon != std::string::npos) {
-    address.host = text.substr(0, colon);
-    const bool bracketed =
-        address.host.size() > 2 && address.host.front() == '[' && address.host.back() == ']';
-    if (bracketed) address.host = address.host.substr(1, address.host.size() - 2);
-    const char* const foreign = bracketed ? "[]/" : "[]/:";
-    if (address.host.empty() || address.host.find_first_of(foreign) != std::string::npos) {
-      return bad();
-    }
-  }
-  const std::string port = colon == std::string::npos ? text : text.substr(colon + 1);
-  if (!absl::SimpleAtoi(port, &address.port) || address.port < 1 || address.port > 65535) {
-    return bad();
-  }
-  return address;
+  absl::StatusOr<clusterkit::Endpoint> address = clusterkit::ReadAddress(text);
+  if (!address.ok()) return address.status();
+  if (address->port == 0)
+    return absl::InvalidArgumentError(absl::StrCat("'", text, "' is no address: its port is 0"));
+  return Address{std::move(address->host), address->port};
 }
 
 std::string Describe(const Address& address) {

@@ -24,8 +24,9 @@ namespace clusterkit::ctl {
 namespace {
 
 absl::StatusOr<std::string> ValueFromInput() {
-  CLUSTERKIT_ASSIGN_OR_RETURN(std::string value, ReadInput(record::kMaxConfigBytes));
-  if (value.size() > record::kMaxConfigBytes) return ops::CheckConfigSize(value.size());
+  CLUSTERKIT_ASSIGN_OR_RETURN(
+      std::string value,
+      ReadInput(record::kMaxConfigBytes, ops::CheckConfigSize(record::kMaxConfigBytes + 1)));
   if (!value.empty()) return value;
   // A command that fails before the pipe must not wipe the configuration.
   return absl::InvalidArgumentError(

@@ -1,34 +1,21 @@
 #include "ctl/input.h"
 
-#include <algorithm>
-#include <array>
-#include <cerrno>
-#include <cstdio>
-#include <system_error>
+#include <unistd.h>
 
 #include "absl/strings/str_cat.h"
 #include "ctl/flags.h"
+#include "file/files.h"
 
 namespace clusterkit::ctl {
 
-absl::StatusOr<std::string> ReadInput(size_t most) {
-  const std::string path = flags().file;
-  const auto failure = [&](int error) {
-    return absl::FailedPreconditionError(absl::StrCat("cannot read ",
-                                                      path == "-" ? "standard input" : path, ": ",
-                                                      std::generic_category().message(error)));
-  };
-  std::FILE* const file = path == "-" ? stdin : std::fopen(path.c_str(), "rb");
-  if (file == nullptr) return failure(errno);
-  std::string bytes;
-  std::array<char, 16384> piece{};
-  while (const size_t size =
-             std::fread(piece.data(), 1, std::min(piece.size(), most + 1 - bytes.size()), file))
-    bytes.append(piece.data(), size);
-  const int error = std::ferror(file) != 0 ? errno : 0;
-  if (file != stdin) std::fclose(file);
-  if (error != 0) return failure(error);
-  return bytes;
+absl::StatusOr<std::string> ReadInput(size_t most, const absl::Status& too_long) {
+  const std::string& path = flags().file;
+  absl::StatusOr<std::string> bytes = path == "-"
+                                          ? file::ReadToEnd(STDIN_FILENO, "standard input", most)
+                                          : file::ReadFile(path, most);
+  if (bytes.ok()) return bytes;
+  if (absl::IsDataLoss(bytes.status())) return too_long;
+  return absl::FailedPreconditionError(absl::StrCat("cannot ", bytes.status().message()));
 }
 
 }  // namespace clusterkit::ctl

@@ -10,9 +10,9 @@
 
 namespace clusterkit::ctl {
 
-// The bytes of --file, where "-" is standard input. It stops after `most` + 1 of them, so that the
-// caller can tell an input that is too long, or endless. FailedPrecondition: it cannot be read.
-absl::StatusOr<std::string> ReadInput(size_t most);
+// The bytes of --file, where "-" is standard input. Returns `too_long` if there are more than
+// `most`, and FailedPrecondition if they cannot be read.
+absl::StatusOr<std::string> ReadInput(size_t most, const absl::Status& too_long);
 
 }  // namespace clusterkit::ctl
 

@@ -17,11 +17,9 @@ namespace {
 // A key counts byte for byte, so no text is converted here.
 absl::StatusOr<SlotId> SlotOfInput() {
   constexpr size_t kMostMiB = 512;
-  CLUSTERKIT_ASSIGN_OR_RETURN(const std::string key, ReadInput(kMostMiB << 20));
-  if (key.size() > kMostMiB << 20) {
-    return absl::InvalidArgumentError(
-        absl::StrCat("the input has more than ", kMostMiB, " MiB: give a file with the key alone"));
-  }
+  const absl::Status too_long = absl::InvalidArgumentError(
+      absl::StrCat("the input has more than ", kMostMiB, " MiB: give a file with the key alone"));
+  CLUSTERKIT_ASSIGN_OR_RETURN(const std::string key, ReadInput(kMostMiB << 20, too_long));
   if (key.ends_with('\n'))
     Remark("the input ends with a line break, which counts as part of the key; use printf %s KEY");
   return SlotForKey(key);

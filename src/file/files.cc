@@ -194,10 +194,14 @@ std::string FollowLinks(const std::string& path) {
 absl::StatusOr<std::string> ReadFile(const std::string& path, size_t max_bytes) {
   const Descriptor file(Retry([&] { return open(path.c_str(), O_RDONLY | O_CLOEXEC); }));
   if (file.get() < 0) return ErrnoStatus("open", path, errno);
+  return ReadToEnd(file.get(), path, max_bytes);
+}
+
+absl::StatusOr<std::string> ReadToEnd(int descriptor, const std::string& path, size_t max_bytes) {
   std::string content;
   char buffer[size_t{64} << 10];
   while (true) {
-    const ssize_t size = Retry([&] { return read(file.get(), buffer, sizeof(buffer)); });
+    const ssize_t size = Retry([&] { return read(descriptor, buffer, sizeof(buffer)); });
     if (size < 0) return ErrnoStatus("read", path, errno);
     if (size == 0) return content;
     content.append(buffer, static_cast<size_t>(size));

@@ -52,6 +52,8 @@ std::string FollowLinks(const std::string& path);
 
 // DataLoss if the file is larger than `max_bytes`.
 absl::StatusOr<std::string> ReadFile(const std::string& path, size_t max_bytes);
+// The same for a file that is open already. `path` names it in errors.
+absl::StatusOr<std::string> ReadToEnd(int descriptor, const std::string& path, size_t max_bytes);
 
 // Makes the content and the name of an existing file outlive a power cut.
 absl::Status Flush(const std::string& path);

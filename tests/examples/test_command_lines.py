@@ -8,11 +8,10 @@ import unittest
 from programs import BIN, ROOT, ExampleTest
 
 PROGRAMS = ["check_history", "clusterkit-sim", "custom_transport", "failover", "hello_cluster",
-            "mass_failure", "sim_failover", "smallest_worker",
-            "topology_watch"]
+            "sim_failover", "smallest_worker", "topology_watch"]
 # Not every build has these.
-OPTIONAL = ["clusterkit-top", "links", "postgres_worker", "safe_writes", "sim_speed",
-            "workers"]
+OPTIONAL = ["clusterkit-top", "links", "mass_failure", "postgres_worker", "safe_writes",
+            "sim_speed", "workers"]
 CLUSTER = "cluster seed=1 primaries=3 replicas=3 node-timeout=500ms\n"
 
 

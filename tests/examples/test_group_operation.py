@@ -182,8 +182,8 @@ class GroupOperation(OperatedTest):
         (self.directory / "value").write_bytes(b"x")
         for code, words, arguments in [
                 (1, "16 KiB", ["x" * 16385]), (1, "16 KiB", ["--file=/dev/zero"]),
-                (1, "No such file", ["--file=none"]),
-                (1, "Is a directory", ["--file=."]), (1, "the input is empty", ["-"]),
+                (1, "no such file", ["--file=none"]),
+                (1, "is a directory", ["--file=."]), (1, "the input is empty", ["-"]),
                 (2, "takes one of", []), (2, "takes one of", ["x", "--file=value"]),
                 (2, "--if-version", ["x", "--if-version=-1"]),
                 (2, "not expected: --version", ["x", "--version"])]:

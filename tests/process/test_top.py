@@ -297,7 +297,7 @@ class WithoutACluster(harness.ProcessTest):
 
     def test_what_makes_no_sense_is_refused(self):
         for arguments, words in (((), "no address"), (("--often", "1"), "not expected: --often"),
-                                 (("nowhere",), "'nowhere' is not [HOST:]PORT")):
+                                 (("nowhere",), "'nowhere' is no address")):
             result = subprocess.run([TOP, *arguments], stdin=subprocess.DEVNULL,
                                     stdout=subprocess.PIPE, stderr=subprocess.PIPE, text=True,
                                     timeout=10)

@@ -28,11 +28,6 @@ clusterkit_test(sim_group_test LABEL sim
 clusterkit_slow_tests(sim_test)
 clusterkit_long_tests(sim_test)
 
-# By hand: see the comment at its beginning.
-add_executable(mass_failure mass_failure.cc)
-target_link_libraries(mass_failure PRIVATE sim_support)
-clusterkit_warnings(mass_failure)
-
 # Scripts that once broke a rule of the campaign.
 file(GLOB found CONFIGURE_DEPENDS found/*.txt groups/*.txt pods/*.txt record/*.txt servers/*.txt)
 foreach(script ${found})
