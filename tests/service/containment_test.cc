@@ -239,6 +239,19 @@ TEST_CASE("of two clocks that differ from the start, neither is blamed") {
   CHECK(clock.error() == absl::ZeroDuration());
 }
 
+TEST_CASE("a precise sample that corrects a vague one changes the time before the next tick") {
+  const Instant now{Seconds(10)};
+  const absl::Time right = absl::FromUnixSeconds(1800000000), own = right + Seconds(2.5);
+  NodeId paused, sound;
+  paused.bytes[0] = 1;
+  AgreedClock clock;
+  clock.Hear(paused, {right, now - Seconds(3)}, own, now);
+  clock.Hear(sound, {right, now}, own, now);
+  REQUIRE(clock.Time(own, now) == own);
+  clock.Hear(paused, {right, now}, own, now);
+  CHECK(clock.Time(own, now) <= right + AgreedClock::kTolerance);
+}
+
 // Two peers whose clocks are right.
 struct HeardClock : AgreedClock {
   static absl::Time Right(absl::Duration at) { return absl::FromUnixSeconds(1800000000) + at; }

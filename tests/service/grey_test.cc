@@ -13,6 +13,7 @@
 #include "engine/hosted/settled_loads.h"
 #include "service/grey_nodes.h"
 #include "service/hosted/leadership_transfer.h"
+#include "support/sanitized.h"
 
 namespace clusterkit::deployment_test {
 namespace {
@@ -149,7 +150,7 @@ TEST_CASE("nobody is set aside if all disks are slow, or if one node pauses once
 
 TEST_CASE("nobody stays aside if all links lose frames alike") {
   Deployed::Setup setup = GreyNodes::SetupOf(GENERATE(3, 5), absl::Minutes(5), absl::Seconds(2));
-  setup.seed = GENERATE(1, 2, 3);
+  setup.seed = GENERATE(range(1, kSanitized ? 2 : 4));
   GreyNodes nodes(std::move(setup));
   nodes.PutOnProbation("n1");
   nodes.SetSync("n1", 1);

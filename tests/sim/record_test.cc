@@ -170,15 +170,16 @@ TEST_CASE("a cluster switches when its last node has safe writes, and drops a lo
   CHECK(f.plane.violations().empty());
 }
 
-// One shard whose nodes are all down, with files as safe writes without metadata have left them.
+// Shards whose nodes are all down, with files as safe writes without metadata have left them.
 struct StoredSets : Fixture {
   static Options Gossip(Voting voting) {
     Options options = Options::Loopback();
     options.voting = voting;
+    options.require_full_coverage = false;
     return options;
   }
-  explicit StoredSets(int replicas, Voting voting = Voting::kAlways)
-      : Fixture({1, replicas}, Gossip(voting)), shard(View("p1")->self().shard) {
+  explicit StoredSets(int replicas, Voting voting = Voting::kAlways, int primaries = 1)
+      : Fixture({primaries, replicas}, Gossip(voting)), shard(View("p1")->self().shard) {
     for (const Name& name : cluster.names()) {
       copies[name] = {cluster.IdOf(name), plane.CopyOf(name).value_or(0)};
       cluster.OptionsOf(name).safe_writes = true;
@@ -250,6 +251,61 @@ TEST_CASE("a replica can take over from a lost primary that alone had stored the
   REQUIRE(f.cluster.node("r1").OverruleDataGuard().ok());
   CHECK(f.Soon([&] { return f.Serves("r1"); }));
   CHECK(f.View("r1")->copies().agreed.tainted);
+}
+
+TEST_CASE("a node with stored sets joins no metadata that gives their slots to strangers") {
+  StoredSets f(0, Voting::kAlways, /*primaries=*/2);
+  for (const Name name : {"p1", "p2"}) f.Store(name, 1, {"p1"});
+  // The stranger owns a slot of p2. A primary that was reset can also share a shard's id with it.
+  const bool shares_shard_id = GENERATE(false, true);
+  SlotSet slot;
+  slot.Add(SlotId{kSlotCount - 1});
+  for (const Name name : {"s1", "s2"}) {
+    REQUIRE(f.cluster.AddNode(name).ok());
+    f.Upgrade(name);
+  }
+  REQUIRE(f.cluster.node("s1").AddSlots(slot).ok());
+  REQUIRE(f.cluster.node("s2").Meet(f.cluster.BusOf("s1")).ok());
+  REQUIRE(f.Soon([&] { return f.Status("s1").member; }));
+  if (shares_shard_id) {
+    PersistentState state = f.cluster.DiskOf("p1").value_or(PersistentState());
+    for (NodeRecord& node : state.nodes) {
+      if (node.id == f.copies["p2"].node) node.shard = f.View("s1")->self().shard;
+    }
+    f.cluster.SetDisk("p1", state);
+  }
+  f.Start({"p1"});
+  REQUIRE(f.cluster.node("s1").Meet(f.cluster.BusOf("p1")).ok());
+  CHECK_FALSE(f.Soon([&] { return f.View("p1")->record() != nullptr; }));
+  CHECK(f.refusals.contains("two"));
+}
+
+TEST_CASE("a forgotten primary that has lost its only copy joins without its slots") {
+  StoredSets f(0, Voting::kAlways, /*primaries=*/3);
+  for (const Name name : {"p1", "p2", "p3"}) f.Store(name, 1, {"p1"});
+  f.plane.SetDataPresent("p1", false);
+  f.Start({"p2", "p3"});
+  REQUIRE(f.Soon([&] { return f.Status("p2").member; }));
+  REQUIRE(f.cluster.node("p2").Forget(f.copies["p1"].node).ok());
+  REQUIRE(f.Soon([&] { return f.View("p2")->slots().AssignedCount() < kSlotCount; }));
+  f.cluster.Advance(absl::Seconds(70));  // The ban of a forgotten node ends.
+  f.Start({"p1"});
+  REQUIRE(f.cluster.node("p2").Meet(f.cluster.BusOf("p1")).ok());
+  REQUIRE(f.Soon([&] { return f.Status("p1").member; }));
+  CHECK_FALSE(f.Soon([&] { return f.View("p2")->slots().AssignedCount() == kSlotCount; }));
+}
+
+TEST_CASE("without metadata a primary whose data is missing moves no slot") {
+  Fixture f({3, 1}, Options::Loopback());
+  for (const Name name : {"r1", "r2", "r3"}) f.cluster.Pause(name);
+  SlotSet slot;
+  slot.Add(SlotId{0});
+  f.plane.SetDataPresent("p1", false);
+  f.cluster.Advance(absl::Milliseconds(100));
+  REQUIRE(f.cluster.node("p1").MoveSlots(slot, f.cluster.IdOf("p2")).ok());
+  f.cluster.Advance(absl::Milliseconds(400));
+  CHECK(f.View("p1")->open_slots().HasNoMarks());
+  CHECK(f.View("p2")->OwnerOf(SlotId{0})->id == f.cluster.IdOf("p1"));
 }
 
 TEST_CASE("a retired node joins again by itself, and a forgotten one when it is introduced") {
@@ -524,6 +580,22 @@ TEST_CASE("a shard without an in-sync copy waits, says why, and is recovered") {
   REQUIRE(f.cluster.node("p2").Recover(plan).ok());
   CHECK(f.Soon([&] { return f.Serves("p1") || f.Serves("r1"); }));
   CHECK_FALSE(f.View("p2")->copies().agreed.tainted);
+}
+
+TEST_CASE("a forced failover keeps to the in-sync set, and kElectAnyway does not") {
+  const auto mode = GENERATE(FailoverMode::kForce, FailoverMode::kElectAnyway);
+  Options options = SafeOptions();
+  options.min_copies = 1;
+  Fixture f({3, 1}, options);
+  REQUIRE(f.Soon([&] { return f.View("p1")->copies().agreed.members.size() == 2; }));
+  f.cluster.Pause("r1");
+  REQUIRE(f.Soon([&] { return f.View("p1")->copies().agreed.members.size() == 1; }));
+  f.cluster.Crash("p1");
+  f.cluster.Resume("r1");
+  f.cluster.Advance(absl::Seconds(2));
+  REQUIRE(f.cluster.node("r1").Failover(mode).ok());
+  CHECK(f.Soon([&] { return f.View("r1")->self().role == Role::kPrimary; }) ==
+        (mode == FailoverMode::kElectAnyway));
 }
 
 TEST_CASE("two clusters refuse each other") {

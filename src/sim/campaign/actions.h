@@ -13,6 +13,7 @@
 //   tell-epoch p1 p2 ahead=100 times=3    p1 tells p2 of epochs so far above what p2 knows
 //   crash p1 [lose] [host-gone]  the process dies; unsynced state is lost; a power cut
 //   restart p1                   with what its disk holds
+//   safe-writes p1               it has safe writes from its next start on
 //   wipe p1, damage p1           its disk, while it is down: empty, or not to be read
 //   backup p1, restore p1        an old state file comes back, while it is down
 //   readdress p1                 another address, while it is down
@@ -97,6 +98,7 @@ class Actions {
 
   Output Crash(const Command& c);
   Output Restart(const Command& c);
+  Output SafeWrites(const Command& c);
   Output Wipe(const Command& c);
   Output Damage(const Command& c);
   Output Backup(const Command& c);

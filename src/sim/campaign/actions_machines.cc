@@ -12,6 +12,7 @@ namespace clusterkit::sim {
 void Actions::AddMachines() {
   table_["crash"] = &Actions::Crash;
   table_["restart"] = &Actions::Restart;
+  table_["safe-writes"] = &Actions::SafeWrites;
   table_["wipe"] = &Actions::Wipe;
   table_["damage"] = &Actions::Damage;
   table_["backup"] = &Actions::Backup;
@@ -41,6 +42,14 @@ Actions::Output Actions::Crash(const Command& c) {
 
 Actions::Output Actions::Restart(const Command& c) {
   return ForEach(c, [&](const Name& name) { return cluster_->Restart(name); });
+}
+
+// The nodes have safe writes from their next start on. Once all have, they switch to metadata.
+Actions::Output Actions::SafeWrites(const Command& c) {
+  return ForEach(c, [&](const Name& name) {
+    cluster_->OptionsOf(name).safe_writes = true;
+    return absl::OkStatus();
+  });
 }
 
 Actions::Output Actions::Wipe(const Command& c) {

@@ -1,6 +1,7 @@
 // What goes wrong, and when: a script from a seed.
 
 #include <algorithm>
+#include <array>
 #include <utility>
 
 #include "absl/strings/str_cat.h"
@@ -113,6 +114,30 @@ std::string DrawClusterLine(Draft& d, uint64_t seed, const DrawOptions& options,
   return line;
 }
 
+// An operator can found a second cluster, by giving slots to an emptied node or by making a node
+// forget the others. The epochs of two clusters have no order, so the checkers could not judge a
+// node that joins the metadata of the other.
+bool MaySwitch(const Draft& d, const DrawOptions& options) {
+  const auto may_split = [](const FaultScript::Step& step) {
+    return std::ranges::any_of(std::array{"addslots", "bind", "import", "forget"},
+                               [&](const char* action) { return step.line.starts_with(action); });
+  };
+  return options.kinds.empty() && !options.use_record && !d.large &&
+         !d.script.cluster.contains("safe-writes") &&
+         std::ranges::none_of(d.script.steps, may_split);
+}
+
+// An operator turns safe writes on by a rolling restart, so the switch to metadata meets the
+// faults.
+void DrawSwitch(Draft& d, absl::Duration length) {
+  for (const std::string& name : d.Everybody()) {
+    d.at = d.rng.Between(absl::ZeroDuration(), length * 3 / 4);
+    d.Now("safe-writes " + name);
+    d.Now("crash " + name);
+    d.After(d.Length() / 16, "restart " + name);
+  }
+}
+
 void DrawSteps(Draft& d, const DrawOptions& options, const std::vector<const DrawnFault*>& kinds) {
   // Some clusters are hit all the time, others now and then.
   const absl::Duration gap = d.rng.Between(absl::Milliseconds(200), absl::Seconds(3));
@@ -125,6 +150,8 @@ void DrawSteps(Draft& d, const DrawOptions& options, const std::vector<const Dra
     const absl::Duration quiet = d.rng.Between(absl::ZeroDuration(), options.length);
     std::erase_if(steps, [&](const auto& step) { return step.at >= quiet; });
     steps.push_back({quiet, "settle"});
+  } else if (MaySwitch(d, options) && d.rng.Chance(200)) {
+    DrawSwitch(d, options.length);
   }
   std::stable_sort(steps.begin(), steps.end(),
                    [](const auto& a, const auto& b) { return a.at < b.at; });

@@ -262,6 +262,7 @@ class Run {
       requests_end_ =
           cluster_.now() + 2 * setup_.options.node_timeout + setup_.options.manual_failover_timeout;
     }
+    if (name == "safe-writes") setup_.options.safe_writes = true;
     if (name == "damage") damaged_.insert(command.words()[0]);
     if (name == "wipe" || name == "restore") damaged_.erase(command.words()[0]);
     if (name == "restore") workload_->OnStateRestored(command.words()[0]);
@@ -523,7 +524,7 @@ class Run {
     return std::move(result_);
   }
 
-  const Setup setup_;
+  Setup setup_;
   const RunOptions& options_;
   RunResult result_;
   Checkers checkers_;

@@ -80,6 +80,7 @@ const std::map<std::string, std::string>& ActionForms() {
       {"restart", "NODE..."},
       {"restore", "NODE"},
       {"resume", "NODE..."},
+      {"safe-writes", "NODE..."},
       {"set-config-epoch", "NODE epoch=NUMBER"},
       {"settle", ""},
       {"split", "NODE NODE"},
