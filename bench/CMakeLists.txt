@@ -3,11 +3,15 @@
 clusterkit_not_quick(call_counter client_load digests etcd_load floor_load hot_paths lossy_week
   nats_load noisy_week ownership placement replication session_load slow_node)
 
-find_package(CLI11 REQUIRED)
+find_package(CLI11 QUIET)
+if(NOT CLI11_FOUND)
+  message(STATUS "The benchmarks are not built: missing libcli11-dev")
+  return()
+endif()
+# This is optimised like the rest, because its copies of inline functions win when linking.
 add_library(bench_arguments STATIC arguments.cc)
 target_link_libraries(bench_arguments PRIVATE CLI11::CLI11)
 target_compile_features(bench_arguments PUBLIC cxx_std_20)
-target_compile_options(bench_arguments PRIVATE -O0)
 clusterkit_warnings(bench_arguments)
 
 if(TARGET sim_support)

@@ -220,7 +220,11 @@ int RunFloor(int in_flight, int seconds) {
 int main(int argc, char** argv) {
   namespace bench = clusterkit::bench;
   const std::string_view mode = argc > 3 ? argv[1] : "";
-  if (mode == "floor") return bench::RunFloor(std::stoi(argv[2]), std::stoi(argv[3]));
+  if (mode == "floor") {
+    int in_flight = 0, seconds = 0;
+    bench::ReadArguments(argc - 1, argv + 1, {{"in-flight", &in_flight}, {"seconds", &seconds}});
+    return bench::RunFloor(in_flight, seconds);
+  }
   const std::set<std::string_view> of_clients = {"put", "get", "wake", "idle", "fill", "list"};
   const bool calls = of_clients.contains(mode);
   return calls ? bench::RunClient(argc, argv) : bench::RunNode(argc, argv);

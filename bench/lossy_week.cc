@@ -6,7 +6,6 @@
 
 #include <cstdint>
 #include <iostream>
-#include <string>
 #include <variant>
 
 #include "arguments.h"

@@ -3,7 +3,7 @@
 //
 // Prints one table: how long a simulated cluster takes to serve every slot again.
 
-#include <cstdlib>
+#include <cstdint>
 #include <iostream>
 #include <string>
 

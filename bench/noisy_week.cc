@@ -9,7 +9,6 @@
 #include <cstdint>
 #include <functional>
 #include <iostream>
-#include <string>
 #include <vector>
 
 #include "absl/strings/str_cat.h"

@@ -21,7 +21,7 @@ import subprocess
 import sys
 import tempfile
 import time
-from typing import Callable, Iterator
+from typing import Iterator
 
 import systems
 
@@ -34,14 +34,6 @@ from launcher import Launcher, Process  # noqa: E402
 
 STRIKES = ("SIGTERM", "SIGKILL", "SIGSTOP", "cut off", "rejected")
 MEMBERS = 6  # One of them is no voter.
-
-
-def wait_until(holds: Callable[[], object]) -> None:
-    deadline = time.monotonic() + 60
-    while not holds():
-        if time.monotonic() > deadline:
-            raise SystemExit("no owner within a minute")
-        time.sleep(0.05)
 
 
 class Folder(Launcher[int]):
@@ -113,7 +105,7 @@ def group_gaps(program: str, mode: str, strike: str, trials: int) -> list[float]
 
         running = [start(place) for place in places]
         for trial in range(trials):
-            wait_until(lambda: shared_by(places))
+            kvtools.wait_until(lambda: shared_by(places), 60, "all members own slots", 0.05)
             time.sleep(3 + random.random())  # The voters are chosen.
             if trial == 0 and strike == "SIGTERM":
                 say_idle("the members", running)
@@ -121,7 +113,7 @@ def group_gaps(program: str, mode: str, strike: str, trials: int) -> list[float]
             others = [other for other in places if other != place]
             began = time.monotonic()
             folder.strike(strike, place, running[place])
-            wait_until(lambda: shared_by(others))
+            kvtools.wait_until(lambda: shared_by(others), 60, "the others own all slots", 0.05)
             if strike == "SIGTERM":
                 running[place].wait()
                 began = folder.calls(place)[-1][0]

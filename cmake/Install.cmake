@@ -115,7 +115,7 @@ set(about_sim "clusterkit: many nodes in one process and virtual time")
 set(about_rocksdb "clusterkit: a state machine on RocksDB")
 foreach(name IN LISTS CLUSTERKIT_COMPONENTS)
   set(component ${name})
-  # Scripts for release 0.1 install the server, and know nothing of the library that it needs now.
+  # The server needs this library, so its component installs both.
   if(name STREQUAL "http" AND "server" IN_LIST CLUSTERKIT_COMPONENTS)
     set(component server)
   endif()

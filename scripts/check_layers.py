@@ -182,8 +182,7 @@ class Checker:
         for path in cpp_files(self.root, "include", "src"):
             self.check_library_file(path)
         for path in cpp_files(self.root, "examples"):
-            if path.parent.name != "clusterkit_top":  # A tool of the project, and no host.
-                self.check_host_file(path)
+            self.check_host_file(path)
         for path in cpp_files(self.root, "tests", "fuzz", "bench"):
             self.check_test_file(path)
         return self.violations
@@ -268,6 +267,8 @@ class Checker:
             own = (self.root / "examples" / header, file.parent / header)
             if header.startswith(("clusterkit/", "absl/")):
                 continue
+            if (file.parent.name, header) == ("clusterkit_top", "ops/address_text.h"):
+                continue  # The project's tools read addresses in one way.
             if target_of(header) is not None and not any(p.exists() for p in own):
                 self.report(path, line, f"a host includes public headers only, not {header}")
 

@@ -55,11 +55,18 @@ def speak_tls(directory: pathlib.Path) -> pathlib.Path:
     """From now on all servers, clients and tools speak TLS, with one file for all nodes, which is
     made here. Clients know its certificate; they need none of their own."""
     global _tls_file
-    _tls_file = directory / "cluster.pem"
-    _run(["openssl", "req", "-x509", "-newkey", "ec", "-pkeyopt", "ec_paramgen_curve:prime256v1",
-          "-nodes", "-days", "36500", "-subj", "/CN=my-cluster", "-keyout", str(_tls_file),
-          "-out", str(_tls_file)], None, 30, True)
+    _tls_file = make_certificate(directory / "cluster.pem", "my-cluster", days=36500)
     return _tls_file
+
+
+def make_certificate(path: pathlib.Path, name: str = "cluster", alias: str = "",
+                     days: int = 2) -> pathlib.Path:
+    """Writes a self-signed certificate and its key into one file. `alias` is such as DNS:a.test."""
+    more = ["-addext", f"subjectAltName={alias}"] if alias else []
+    _run(["openssl", "req", "-x509", "-newkey", "ec", "-pkeyopt", "ec_paramgen_curve:prime256v1",
+          "-nodes", "-days", str(days), "-subj", f"/CN={name}", *more, "-keyout", str(path),
+          "-out", str(path)], None, 30, True)
+    return path
 
 
 def _port_arguments(port: int) -> List[str]:

@@ -53,14 +53,15 @@ packages() {
 
 # A seed or a script must mean the same run in each build, or a failure cannot be repeated.
 same_runs() {
-  local kind
-  for kind in --no-large --servers --groups --pods; do
-    cmp <("$bin/clusterkit-sim" "$kind" --seeds 0-1999 --print) \
-      <(build/asan/bin/clusterkit-sim "$kind" --seeds 0-1999 --print) || return
-    cmp <("$bin/clusterkit-sim" "$kind" --seeds 0-3 --no-coverage --jobs 1 --trace | grep '^+') \
-      <(build/asan/bin/clusterkit-sim "$kind" --seeds 0-3 --no-coverage --jobs 1 --trace |
-        grep '^+') || return
+  local kind preset
+  for preset in release asan; do
+    for kind in --no-large --servers --groups --pods; do
+      "build/$preset/bin/clusterkit-sim" "$kind" --seeds 0-1999 --print &&
+        "build/$preset/bin/clusterkit-sim" "$kind" --seeds 0-3 --jobs 1 --trace | grep '^+' ||
+        return
+    done >"$out/runs-$preset.txt"
   done
+  cmp "$out/runs-release.txt" "$out/runs-asan.txt"
 }
 
 scripts/install_deps.sh --all

@@ -78,8 +78,6 @@ two_voters  | TELLS_ANYWAY        | D1      | -DTELLS_ANYWAY -DVOTERS=3
 two_voters  | OWN_ANSWER          | D1      | -DOWN_ANSWER -DVOTERS=5
 short_leases | -                     | pass    |
 short_leases | REACH_EARLY_GRANT     | reached | -DREACH_EARLY_GRANT
-short_leases | LONG_DESPITE_FLAG     | L1      | -DLONG_DESPITE_FLAG
-short_leases | FORGETS_THE_SAVE      | L1      | -DFORGETS_THE_SAVE
 short_leases | SAVES_NO_LONG_PROMISE | L1      | -DSAVES_NO_LONG_PROMISE
 short_leases | UNCLEAN_WAITS_BRIEFLY | L1      | -DUNCLEAN_WAITS_BRIEFLY
 pre_votes | -               | pass    |

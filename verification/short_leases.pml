@@ -1,8 +1,8 @@
 /*
  * The exclusive part of a hosted primary's lease.  One voter stands for the voter that any two
- * majorities share.  The primary is of this release, and keeps to the short part, or of an older
- * one, and takes the whole lease for exclusive.  The flag of the metadata that implies short
- * promises comes and goes.  The voter saves slowly and restarts.
+ * majorities share.  The voter starts with stored metadata that lacks the flag for short promises,
+ * so the primary may still hold a lease that is exclusive throughout.  The flag comes and goes.
+ * The voter saves slowly and restarts.
  * Each timer holds the time that is left.
  *
  * L1  The voter gives a successor no exclusive lease while the primary has one.  If no in-sync set
@@ -13,26 +13,16 @@
 #define LONG  3
 #define LESS(t) t = (t > 0 -> t - 1 : 0)
 
-bool older;
-byte exclusive, safe;                           /* the primary's lease */
-byte promised, promised_long, promised_short;   /* the voter's memory */
+byte exclusive = LONG, safe = LONG;             /* the primary's lease */
+byte promised = LONG, promised_long = LONG, promised_short;   /* the voter's memory */
 bool accepted, saving, saved, durable;          /* the flag, and whether a save is under way */
 bool saved_long, durable_long;                  /* the state file lists a long promise */
 bool L1 = true, REACH = true;
-
-#if defined(LONG_DESPITE_FLAG)
-#define ONLY_SHORT false
-#elif defined(FORGETS_THE_SAVE)
-#define ONLY_SHORT (durable || accepted)
-#else
-#define ONLY_SHORT (durable || accepted || (saving && saved))
-#endif
 
 init {
   do
   :: d_step { LESS(exclusive); LESS(safe); LESS(promised); LESS(promised_long);
               LESS(promised_short); printf("time passes\n") }
-  :: d_step { older = !older; exclusive = 0; safe = 0; printf("the primary changes release\n") }
   :: d_step { accepted = !accepted; printf("the voter accepts the flag %d\n", accepted) }
   :: d_step { !saving ->
        saving = true; saved = accepted;
@@ -46,12 +36,8 @@ init {
        saving = false; accepted = durable; promised = LONG; promised_short = SHORT;
        promised_long = (durable && !durable_long -> 0 : LONG); printf("the voter restarts\n") }
   :: d_step {
-       promised = LONG; safe = LONG;
-       if
-       :: !older -> promised_short = SHORT; exclusive = SHORT
-       :: older && !ONLY_SHORT -> promised_long = LONG; exclusive = LONG
-       :: else
-       fi;
+       promised = LONG; safe = LONG; promised_short = SHORT;
+       exclusive = (exclusive > SHORT -> exclusive : SHORT);
        printf("the voter backs the primary\n") }
   :: d_step { promised_long == 0 && promised_short == 0 ->
        printf("the voter would back an in-sync successor\n");

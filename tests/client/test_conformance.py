@@ -10,6 +10,7 @@ import faulthandler
 import itertools
 import math
 import os
+import pathlib
 import signal
 import ssl
 import subprocess
@@ -220,9 +221,7 @@ class Conformance:
         with fleet.running(PROGRAM, 3, ["--copies=1", "--shards=1"]) as secure:
             own, other = (str(secure.directory / name) for name in ("own.pem", "other.pem"))
             for pem in own, other:
-                subprocess.run(["openssl", "req", "-x509", "-newkey", "ed25519", "-nodes", "-subj",
-                                "/CN=node.test", "-addext", "subjectAltName=DNS:node.test",
-                                "-keyout", pem, "-out", pem], check=True, capture_output=True)
+                kvtools.make_certificate(pathlib.Path(pem), "node.test", "DNS:node.test")
             port = secure.ports[0]
             secure.ports = [port]
             with mock.patch.dict(os.environ, CLIENT_PEM=own):

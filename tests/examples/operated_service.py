@@ -105,8 +105,4 @@ class OperatedTest(ExampleTest):
         self.assertEqual([self.answer(f"GET {key}") for key in KEYS], self.counts)
 
 
-def make_certificate(path, name="cluster"):
-    subprocess.run(["openssl", "req", "-x509", "-newkey", "ec", "-pkeyopt",
-                    "ec_paramgen_curve:prime256v1", "-nodes", "-days", "2", "-subj", f"/CN={name}",
-                    "-keyout", path, "-out", path], check=True, capture_output=True)
-    return path
+make_certificate = kvtools.make_certificate

@@ -216,6 +216,10 @@ class DeployedGroup(OperatedTest):
         self.assertGreaterEqual(len(named), len(alerts()))
         for host in self.members():
             self.assertEqual(named - set(metrics_of(host)), set())
+            checked = subprocess.run([program("promtool", "the package prometheus"), "check",
+                                      "metrics"], input=ask(host, 7002, "/metrics")[1],
+                                     capture_output=True, text=True)
+            self.assertEqual((checked.returncode, checked.stderr), (0, ""))
 
         def expect(*names):
             # The certificates of the tests last for two days.

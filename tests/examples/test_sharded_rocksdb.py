@@ -7,7 +7,6 @@ import functools
 import os
 import random
 import signal
-import subprocess
 import sys
 import time
 import unittest
@@ -94,8 +93,7 @@ class OnSixMachines(StoreTest):
             self.skipTest(str(reason))
         self.addCleanup(self.net.close)
         self.addCleanup(network.way_back())
-        subprocess.run("openssl req -x509 -newkey ed25519 -nodes -subj /CN=test -keyout all.pem "
-                       "-out all.pem".split(), cwd=self.directory, check=True, capture_output=True)
+        kvtools.make_certificate(self.directory / "all.pem", "test")
         self.form([(host, 7001 + n) for n, host in enumerate(self.net.hosts)])
 
     def start_node(self, node: Address) -> None:

@@ -84,7 +84,7 @@ class Workers(OperatedTest):
         self.add(*ports[1:])
         self.shared_by(*ports)
         wait_until(lambda: self.ctl(ports[1], "status").returncode == 0, 30, "the status is ok")
-        # Scripts for release 0.3 read the members by these columns.
+        # Users' scripts read the members by these columns.
         self.assertRegex(self.expect(0, "3 members", ports[1], "status"),
                          r"\nMEMBER +ID +ZONE +HEALTH +SLOTS +VOTE\n"
                          r"(\S+:\d+ +\w{8} +\S+ +online +546[12] +(controller|voter|-)\n){3}\n")

@@ -11,8 +11,9 @@ import unittest
 
 import harness
 from harness import wait_until
-from http_client import HOST, Metrics, get, get_json
+from http_client import HOST, get, get_json
 from kvtools import SLOTS, free_ports
+from metrics_page import Metrics
 
 
 def chain_of(events: list, kind: str) -> list:

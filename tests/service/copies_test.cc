@@ -351,7 +351,7 @@ TEST_CASE("Messages between copies are refused when they are cut or strange") {
   CHECK_FALSE(DecodeCopyMessage(std::string("\x05\x01\x01\xff\xff\xff\xff\x7f", 8)).ok());
 }
 
-TEST_CASE("The flag of a leader's queue is appended to the fields that older releases read") {
+TEST_CASE("The flag of a leader's queue is appended to the fields that 0.4.0 reads") {
   RecordsMessage sent{Epoch{3}, 4, {}};
   sent.time = GENERATE(0, 5);
   sent.probe = GENERATE(0, 6);

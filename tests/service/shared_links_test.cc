@@ -94,11 +94,10 @@ TEST_CASE("shared links close a channel to an unknown shard, and one beyond the 
 struct Pinging final : Transport, Transport::Handler {
   using Rounds = std::vector<uint64_t>;
 
-  explicit Pinging(bool announced) {
+  Pinging() {
     context.Start(&fleet.cluster.node("n0"));
     connection = links.OnAccept("127.0.0.1");
     links.OnFrame(connection, "clusterkit shards 1");
-    if (announced) Hear(2, 0, "pings");
     for (const uint8_t number : {1, 2}) {
       ShardId shard;
       shard.bytes.fill(number);
@@ -140,7 +139,7 @@ struct Pinging final : Transport, Transport::Handler {
 };
 
 TEST_CASE("one ping confirms the earlier rounds of all shards whose channels are still open") {
-  Pinging node(/*announced=*/true);
+  Pinging node;
   REQUIRE((node.Ask(0, 10) && node.Ask(1, 20)));
   CHECK(node.Flush() == Caller::Part(3, 1, ""));
   REQUIRE((node.Ask(0, 11) && node.Ask(1, 21)));
@@ -151,9 +150,8 @@ TEST_CASE("one ping confirms the earlier rounds of all shards whose channels are
   CHECK(node.Flush().empty());
 }
 
-TEST_CASE("an older peer gets no ping, and a peer that answers none gets only so many") {
-  CHECK_FALSE(Pinging(/*announced=*/false).Ask(0, 1));
-  Pinging node(/*announced=*/true);
+TEST_CASE("a peer that answers no ping gets only so many") {
+  Pinging node;
   size_t asked = 0;
   while (asked <= SharedLinks::kMaxPingedRounds && node.Ask(0, asked)) ++asked;
   CHECK(asked == SharedLinks::kMaxPingedRounds);

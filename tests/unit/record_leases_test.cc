@@ -146,15 +146,14 @@ TEST_CASE("a promise outlasts a restart") {
 // Nodes 1 and 2 host a shard, which node 1 leads. Promises last 10 s, and short ones 2 s.
 struct HostsVoter {
   static NodeId Replica(uint8_t node) { return ReplicaAt(Node(node), Shard(16)); }
-  static Report Primary(uint8_t node, const Version& version, bool short_leases = true) {
+  static Report Primary(uint8_t node, const Version& version) {
     Report report = ReportOf(node, version.stamp.number);
     report.seat.node = Replica(node);
-    report.short_leases = short_leases;
     return report;
   }
-  Grade Back(uint8_t node, const Version& version, int now, bool short_leases = true) {
-    return promises.Back(Primary(node, version, short_leases), version, version, At(now + 10),
-                         At(now), At(now + 2));
+  Grade Back(uint8_t node, const Version& version, int now) {
+    return promises.Back(Primary(node, version), version, version, At(now + 10), At(now),
+                         At(now + 2));
   }
   void Restart(const Version& version, int now) {
     promises =
@@ -189,24 +188,13 @@ TEST_CASE("only an in-sync successor of a hosted primary waits for no more than 
   CHECK(voter.Back(2, elected, in_sync ? 3 : 11) == Grade::kReads);
 }
 
-TEST_CASE("the long lease of an older release holds, also if the voter restarts") {
+TEST_CASE("a long lease that stored metadata implies holds, also if the voter restarts again") {
   HostsVoter voter;
-  REQUIRE(voter.Back(1, voter.mixed, 1, /*short_leases=*/false) == Grade::kReads);
+  voter.Restart(voter.mixed, 1);
   const Version& last = GENERATE(false, true) ? voter.upgraded : voter.mixed;
   if (GENERATE(false, true)) voter.Restart(last, 1);
   CHECK(voter.Back(2, HostsVoter::Elected(last), 10) == Grade::kNone);
   CHECK(voter.Back(2, HostsVoter::Elected(last), 11) == Grade::kReads);
-}
-
-TEST_CASE("a voter makes no long promise that its state file might not imply") {
-  HostsVoter voter;
-  CHECK(voter.Back(1, voter.upgraded, 1, /*short_leases=*/false) == Grade::kSafe);
-  voter.promises.ToSave(voter.upgraded, At(1));
-  const Version again =
-      After(voter.upgraded, [](Proposal& proposal) { proposal.Edit().short_promises = false; });
-  const Report older = HostsVoter::Primary(1, voter.mixed, /*short_leases=*/false);
-  CHECK(voter.promises.Back(older, voter.mixed, again, At(11), At(1), At(3)) == Grade::kSafe);
-  CHECK(voter.promises.Back(older, again, again, At(11), At(1), At(3)) == Grade::kReads);
 }
 
 TEST_CASE("a primary that goes by a former list of voters is not backed") {

@@ -20,7 +20,6 @@ python_client.prepare()
 from google.protobuf import descriptor_pb2, text_format  # noqa: E402
 
 PROTO = "proto/clusterkit/v1/client.proto"
-RELEASE_0_3 = "6d2cf6d2"
 
 
 class Golden:
@@ -81,19 +80,6 @@ class ClientGolden(unittest.TestCase):
         declared |= set(self.code.Answer.Kind.keys()) - {"DONE"}  # Zero takes no bytes.
         used = {name for golden in FRAMES for name in names_in(self.meaning(golden))}
         self.assertEqual(declared - used, set())
-
-    def test_the_frames_of_release_0_3_follow_from_its_own_proto_file(self):
-        shown = subprocess.run(["git", "-C", ROOT, "show", f"{RELEASE_0_3}:{PROTO}"],
-                               capture_output=True)
-        if shown.returncode != 0:
-            self.skipTest("release 0.3 is not in the git history")
-        (self.work / "client.proto").write_bytes(shown.stdout)
-        released = [golden for golden in FRAMES if golden.note("release") == "0.3"]
-        self.assertEqual({golden.type for golden in released}, {"Requests", "Answers"})
-        for golden in released:
-            encoded = protoc(self.work, f"--encode=clusterkit.v1.client.{golden.type}",
-                             text=golden.text)
-            self.assertEqual(encoded, golden.known, golden.name)
 
     def test_java_and_go_get_packages_of_their_own(self):
         self.assertTrue((self.work / "clusterkit/v1/client/Requests.java").is_file())

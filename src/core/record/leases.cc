@@ -96,7 +96,6 @@ void Leases::BackHosted(const Report& peer, Note& answer) {
   Report primary;
   primary.told = peer.told;
   primary.read_mode = peer.read_mode;
-  primary.short_leases = peer.short_leases;
   for (const Lead& lead : peer.leads) {
     primary.seat = {ReplicaAt(peer.seat.node, lead.shard), peer.seat.life};
     const Grade grade = PromiseTo(primary);

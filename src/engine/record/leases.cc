@@ -101,14 +101,9 @@ Grade Promises::Back(const Report& primary, const Version& durable, const Versio
   Held held{{primary.seat, RowLedBy(primary.seat, accepted)->shard, primary.told, durable.stamp},
             until,
             primary.confirms_reads()};
-  // After a restart this voter may assume that its promises were short. A primary that
-  // would take an exclusive promise for a long one therefore gets none.
-  const bool only_short = durable.content->short_promises || accepted.content->short_promises ||
-                          saved_as_short_ > durable.stamp;
-  if (accepted.content->IsHosted(primary.seat.node) && (primary.short_leases || only_short)) {
+  if (accepted.content->IsHosted(primary.seat.node)) {
     held.long_until = Instant::InfinitePast();
     held.short_until = short_until;
-    if (!primary.short_leases) grade = Grade::kSafe;
   }
   Hold(held);
   return grade;
@@ -159,7 +154,6 @@ bool Promises::Upholds(const Fence& fence, Instant now,
 
 std::vector<Promise> Promises::ToSave(const Version& accepted, Instant now) const {
   const Content& content = *accepted.content;
-  if (content.short_promises) saved_as_short_ = accepted.stamp;
   std::vector<Promise> promises;
   for (const auto& [seat, held] : held_) {
     const bool longer =

@@ -47,7 +47,7 @@ class Promises {
            Instant short_until = Instant::InfiniteFuture());
 
   // Promises `primary` to back no rival before `until`, as far as both versions allow that.
-  // A hosted primary with Report::short_leases is promised exclusion only until `short_until`.
+  // A hosted primary is promised exclusion only until `short_until`.
   Grade Back(const Report& primary, const Version& durable, const Version& accepted, Instant until,
              Instant now, Instant short_until = Instant::InfiniteFuture());
   // Drops promises that have run out, or of which `void_now` says that no lease rests on them.
@@ -81,8 +81,6 @@ class Promises {
   absl::btree_set<std::pair<uint64_t, Seat>> by_told_;
   absl::btree_map<Seat, Waiters> awaited_;
   Waiters released_;
-  // The last version that was given to the disk, and implies only short promises.
-  mutable Stamp saved_as_short_;
   Sweep<Seat> held_sweep_, awaited_sweep_;
   Instant next_look_ = Instant::InfinitePast(), next_look_at_all_ = Instant::InfinitePast();
 };

@@ -55,7 +55,7 @@ struct Report {
   std::vector<uint64_t> drained;
   std::optional<Heritage> heritage;  // Until the group has taken it over.
   bool has_arbiter = false;
-  bool short_leases = false;  // The primaries that the node hosts keep to ExclusivePart().
+  bool short_leases = false;  // Always sent as true, which nodes of 0.4.0 need to hear.
 
   bool confirms_reads() const { return read_mode % 2 == 1; }
 };

@@ -15,7 +15,7 @@ namespace clusterkit {
 namespace {
 
 constexpr std::string_view kGreeting = "clusterkit shards 1";
-// This text in a close of channel 0 announces pings.
+// This text in a close of channel 0 announces pings, without which a node of 0.4.0 sends none.
 constexpr std::string_view kAnswersPings = "pings";
 // Of a kind, a channel and a length.
 constexpr size_t kLongestHead = 30;
@@ -79,7 +79,7 @@ bool SharedLinks::Port::Ping(LinkId link, uint64_t round) {
   const auto found = channels_.find(link);
   if (found == channels_.end()) return false;
   Connection& connection = links_.connections_.at(found->second.first);
-  if (!connection.answers_pings || connection.pinged.size() == kMaxPingedRounds) return false;
+  if (connection.dialled || connection.pinged.size() == kMaxPingedRounds) return false;
   connection.pinged.push_back({connection.pings + 1, found->second.second, round});
   links_.FlushSoon();
   return true;
@@ -234,7 +234,6 @@ bool SharedLinks::Take(LinkId link, Connection& connection, uint64_t kind, uint6
     Put(connection, kPong, channel, {});  // Behind all closes so far.
     return true;
   }
-  if (kind == kClose && bytes == kAnswersPings) connection.answers_pings = true;
   const auto known = connection.channels.find(channel);
   if (kind == kOpen) {
     ShardId shard;

@@ -98,7 +98,6 @@ class SharedLinks final : public Transport::Handler {
     std::map<uint64_t, Channel> channels = {};
     std::vector<uint64_t> opening = {};  // Their ports have not heard yet that they are up.
     std::string out = {}, in = {};
-    bool answers_pings = false;
     uint64_t pings = 0;  // The number of the last one that was sent.
     std::deque<PingedRound> pinged = {};
   };

@@ -262,7 +262,10 @@ class Run {
       requests_end_ =
           cluster_.now() + 2 * setup_.options.node_timeout + setup_.options.manual_failover_timeout;
     }
-    if (name == "safe-writes") setup_.options.safe_writes = true;
+    if (name == "safe-writes") {
+      setup_.options.safe_writes = true;
+      checkers_.ReportKnownDefects();
+    }
     if (name == "damage") damaged_.insert(command.words()[0]);
     if (name == "wipe" || name == "restore") damaged_.erase(command.words()[0]);
     if (name == "restore") workload_->OnStateRestored(command.words()[0]);
