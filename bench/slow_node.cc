@@ -9,6 +9,7 @@
 #include <cstdint>
 #include <functional>
 #include <iostream>
+#include <ranges>
 #include <string>
 #include <utility>
 #include <vector>
@@ -113,8 +114,7 @@ int CountSlowWrites(const Impairment& impair, uint64_t seed) {
 
 int main(int argc, char** argv) {
   auto faults = clusterkit::sim::Impairments();
-  std::vector<std::string> names;
-  for (const auto& [name, impair] : faults) names.emplace_back(name);
+  const auto names = faults | std::views::keys | std::ranges::to<std::vector<std::string>>();
   int seeds = 3;
   std::string only;
   clusterkit::bench::ReadArguments(

@@ -16,10 +16,13 @@ case ${1:-} in -h | --help) exec sed -n '1d; /^#/!q; s/^# \{0,1\}//p' "$0" ;; es
 cd "$(dirname "$0")/.."
 
 cuts=300 storm=300 asan=--asan tsan=() mutants=() models=--all fixed=250-499 judged=()
+lint_cache=("XDG_CACHE_HOME=$PWD/build/nightly/cache") newest=()
 if [[ ${1:-} == --short ]]; then
   set -- 5 80 1
   cuts=10 storm=20 asan=--asan-library tsan=(-R '^(server_test|example_sharded_rocksdb)$')
-  mutants=(--sample 4) models=--changed fixed=250-269 judged=(--no-coverage) short=yes
+  mutants=(--sample 4) models=--changed fixed=250-269 judged=(--no-coverage) lint_cache=()
+  newest=(--target {contract,sim_contract,server,client,custom_transport,wire}_test
+          {service_unit,rocks_store}_test)
 fi
 seconds=${1:-600} seeds=${2:-20000} minutes=${3:-30}
 if [[ ! $seconds =~ ^[1-9][0-9]*$ || ! $seeds =~ ^[1-9][0-9]*$ ||
@@ -96,9 +99,8 @@ stage "each system call of a start fails in turn" logged failing-calls \
   env CLUSTERKIT_FAIL_EACH_CALL=1 "$bin/host_test" "each call of*"
 
 # The cache of the linters does not know the system's headers.
-if [[ -z ${short:-} ]]; then rm -rf "$out/cache"; fi
-stage "linters, without their cache" \
-  env XDG_CACHE_HOME="$out/cache" scripts/lint.py --build build/release
+rm -rf "$out/cache"
+stage "linters" env "${lint_cache[@]}" scripts/lint.py --build build/release
 stage "planted mistakes" logged mutants scripts/mutants.sh "${mutants[@]}"
 stage "models" logged models verification/run.sh "$models"
 stage "shared libraries: build, exports, packages, consumers" packages
@@ -126,7 +128,7 @@ done
 # In a batch, a source can use what only another source has included.
 stage "the simulator and its libraries without batches" scripts/build.sh debug clusterkit-sim
 stage "without exceptions" python3 -B tests/consumer/no_exceptions.py build/release
-stage "the newest compiler and libraries" logged newest scripts/newest.sh
+stage "the newest compiler and libraries" logged newest scripts/newest.sh "${newest[@]}"
 stage "the Python client with the newest Python, if there is one" \
   logged newest-python scripts/newest_python.sh "$bin"
 stage "a project built by clang" logged subproject tests/consumer/subproject.sh clang++-22

@@ -18,7 +18,7 @@ clusterkit_test(sim_test LABEL sim
   SOURCES cluster_test.cc handover_test.cc campaign_test.cc mass_failure_test.cc
           excuses_test.cc observability_test.cc pods_test.cc record_test.cc sparse_test.cc
           servers_test.cc slot_steps_test.cc visits_test.cc voter_swap_test.cc
-          failover_warning_test.cc
+          failover_warning_test.cc switch_test.cc
   LINK sim_support clusterkit::sim)
 
 clusterkit_test(sim_group_test LABEL sim
