@@ -77,7 +77,6 @@ class CurrentDirectory {
 // As an error quotes a line.
 std::string_view Trim(std::string_view line) {
   constexpr size_t kLongest = 256;
-  if (line.starts_with("\xEF\xBB\xBF")) line.remove_prefix(3);
   constexpr std::string_view kBlanks = " \t\r\n";
   const size_t first = std::min(line.find_first_not_of(kBlanks), line.size());
   line.remove_prefix(first);

@@ -16,11 +16,12 @@ case ${1:-} in -h | --help) exec sed -n '1d; /^#/!q; s/^# \{0,1\}//p' "$0" ;; es
 cd "$(dirname "$0")/.."
 
 cuts=300 storm=300 asan=--asan tsan=() mutants=() models=--all fixed=250-499 judged=()
-lint_cache=("XDG_CACHE_HOME=$PWD/build/nightly/cache") newest=()
+lint_cache=("XDG_CACHE_HOME=$PWD/build/nightly/cache") newest=() rounds=()
 if [[ ${1:-} == --short ]]; then
   set -- 5 80 1
   cuts=10 storm=20 asan=--asan-library tsan=(-R '^(server_test|example_sharded_rocksdb)$')
   mutants=(--sample 4) models=--changed fixed=250-269 judged=(--no-coverage) lint_cache=()
+  rounds=(storm kill@controller)
   newest=(--target {contract,sim_contract,server,client,custom_transport,wire}_test
           {service_unit,rocks_store}_test)
 fi
@@ -90,7 +91,7 @@ stage "simulation of pods" \
 stage "the simulator by clang" scripts/build.sh asan clusterkit-sim
 stage "GCC and clang give the same runs" same_runs
 stage "faults against real processes: seed $first" logged nemesis \
-  python3 -B tests/process/nemesis/run.py --seed "$first" --bin "$bin" --out "$out"
+  python3 -B tests/process/nemesis/run.py --seed "$first" --bin "$bin" --out "$out" "${rounds[@]}"
 stage "$cuts power cuts of real processes: seed $first" logged power \
   python3 -B tests/process/power/run.py --cuts "$cuts" --seed "$first" --bin "$bin" --out "$out"
 stage "deployment: the files, and a group that runs by them" \
