@@ -1,4 +1,5 @@
 #include <algorithm>
+#include <charconv>
 #include <cstddef>
 #include <cstdint>
 #include <string>
@@ -32,7 +33,8 @@ absl::Status HexToBytes(std::string_view hex, std::string_view what, uint8_t* by
         absl::StrCat(Av(what), ": \"", absl::CHexEscape(Av(hex.substr(0, kMaxQuotedBytes))),
                      cut ? "\"..." : "\"", " is not ", size * 2, " hex digits"));
   }
-  std::ranges::copy(absl::HexStringToBytes(Av(hex)), bytes);
+  // Debian's Abseil has only the HexStringToBytes() that later ones deprecate.
+  for (size_t i = 0; i < size; ++i) std::from_chars(&hex[2 * i], &hex[2 * i] + 2, bytes[i], 16);
   return absl::OkStatus();
 }
 

@@ -3,6 +3,7 @@
 #include <algorithm>
 
 #include "clusterkit/failure_detector.h"
+#include "engine/gossip/vote_ledger.h"
 
 namespace clusterkit {
 
