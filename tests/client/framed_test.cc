@@ -165,7 +165,7 @@ TEST_CASE("A client on another machine is refused unless the port was opened") {
   CHECK(
       Says(closed.Try(StreamRole::kClient), absl::StatusCode::kPermissionDenied, "--open-clients"));
   CHECK_THAT(closed.Say("a\n").Receive(1000),
-             Catch::StartsWith("REFUSED ") && Catch::Contains("--open-clients"));
+             Catch::Matchers::StartsWith("REFUSED ") && Catch::Contains("--open-clients"));
   CHECK(closed.Say("").Receive(1).empty());  // A silent one does not keep its connection.
 
   (GENERATE(false, true) ? options.open_clients : options.node.open_bus) = true;

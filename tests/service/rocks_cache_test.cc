@@ -3,6 +3,9 @@
 #include <rocksdb/cache.h>
 #include <rocksdb/options.h>
 #include <rocksdb/table.h>
+#if __has_include(<rocksdb/advanced_cache.h>)
+#include <rocksdb/advanced_cache.h>  // Newer versions declare the methods of Cache here.
+#endif
 
 #include <cstdint>
 #include <memory>

@@ -60,7 +60,7 @@ TEST_CASE("No option hides damage in a log") {
     f.options.configure = configure;
     REQUIRE(f.Open().ok());
     REQUIRE(f.notices.size() == 1);
-    CHECK_THAT(f.notices[0], Catch::EndsWith(name));
+    CHECK_THAT(f.notices[0], Catch::Matchers::EndsWith(name));
     for (int i = 0; i < 10; ++i) {
       f.Apply(1, "a=" + std::string(100, 'x'));
       f.Sync();
@@ -80,7 +80,7 @@ TEST_CASE("Options that would break a later write or start are ignored") {
   };
   for (int start = 0; start < 2; ++start) REQUIRE(f.Open() == absl::OkStatus());
   CHECK_THAT(f.notices.at(0),
-             Catch::EndsWith("inplace_update_support, row_cache, persist_stats_to_disk"));
+             Catch::Matchers::EndsWith("inplace_update_support, row_cache, persist_stats_to_disk"));
 }
 
 TEST_CASE("Options that would drop data or checksums are refused") {
@@ -97,7 +97,8 @@ TEST_CASE("Options that would drop data or checksums are refused") {
     if (choice == 2) options.table_factory.reset(::rocksdb::NewBlockBasedTableFactory(table));
     if (choice == 3) options.table_factory.reset(::rocksdb::NewPlainTableFactory());
   };
-  CHECK_THAT(f.Open().ToString(), Catch::StartsWith("INVALID_ARGUMENT: RocksOptions::configure"));
+  CHECK_THAT(f.Open().ToString(),
+             Catch::Matchers::StartsWith("INVALID_ARGUMENT: RocksOptions::configure"));
 }
 
 TEST_CASE("A log in the format of recycled logs is read") {
@@ -140,7 +141,7 @@ TEST_CASE("A text log that cannot be written loses only its lines") {
   }
   const std::string text = ReadTextFile(dir.File("LOG"));
   CHECK(std::ranges::count(text, '\n') == 3);
-  CHECK_THAT(text, Catch::EndsWith("Z [ERROR] x\n"));
+  CHECK_THAT(text, Catch::Matchers::EndsWith("Z [ERROR] x\n"));
 }
 
 TEST_CASE("Other users can open nothing of a store, even if an earlier release let them") {
