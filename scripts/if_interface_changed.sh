@@ -10,7 +10,7 @@ set -euo pipefail
 case ${1:--h} in -h | --help) exec sed -n '1d; /^#/!q; s/^# \{0,1\}//p' "$0" ;; esac
 
 # After a change of these paths, put a commit here in which .ci/run has passed.
-passed=7cecf793
+passed=6e7e1427
 paths=(CMakeLists.txt cmake include proto 'src/*CMakeLists.txt' tests/consumer
        ':(exclude,glob)tests/*/CMakeLists.txt')
 
