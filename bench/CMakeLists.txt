@@ -111,4 +111,5 @@ endif()
 
 add_executable(digests digests.cc)
 target_link_libraries(digests PRIVATE bench_arguments clusterkit::sim absl::str_format)
+target_include_directories(digests PRIVATE ${PROJECT_SOURCE_DIR}/src)
 clusterkit_warnings(digests)

@@ -13,6 +13,7 @@
 #include "arguments.h"
 #include "clusterkit/sim/campaign.h"
 #include "clusterkit/sim/servers.h"
+#include "sim/pods/setup.h"
 
 namespace sim = clusterkit::sim;
 
@@ -24,6 +25,12 @@ uint64_t DigestOf(const std::string& text) {
   return digest;
 }
 
+sim::FaultScript Draw(const std::string& kind, uint64_t seed) {
+  if (kind == "servers") return sim::DrawServerScript(seed);
+  if (kind == "groups") return sim::DrawGroupScript(seed);
+  return kind == "pods" ? sim::DrawPodScript(seed) : sim::DrawScript(seed, {.large = false});
+}
+
 }  // namespace
 
 int main(int argc, char** argv) {
@@ -31,15 +38,13 @@ int main(int argc, char** argv) {
   int64_t first = 0, last = 0;
   clusterkit::bench::ReadArguments(
       argc, argv,
-      {{.name = "kind", .value = &kind, .choices = {"nodes", "servers"}},
+      {{.name = "kind", .value = &kind, .choices = {"nodes", "servers", "groups", "pods"}},
        {"first-seed", &first},
        {"last-seed", &last}});
   sim::RunOptions options;
   options.trace = true;
   for (auto seed = static_cast<uint64_t>(first); std::cmp_less_equal(seed, last); ++seed) {
-    const sim::FaultScript script =
-        kind == "servers" ? sim::DrawServerScript(seed) : sim::DrawScript(seed, {.large = false});
-    const sim::RunResult result = sim::RunScript(script, options);
+    const sim::RunResult result = sim::RunScript(Draw(kind, seed), options);
     std::cout << absl::StrFormat("%s %d frames %016x events %016x broken %d\n", kind, seed,
                                  result.digest, DigestOf(result.trace), result.violations.size());
   }
