@@ -13,7 +13,8 @@ option(CLUSTERKIT_BUILD_BENCH "Build the measurements" ${PROJECT_IS_TOP_LEVEL})
 option(CLUSTERKIT_FUZZ "Build the libFuzzer targets (clang)" OFF)
 option(CLUSTERKIT_WERROR "Treat warnings as errors" ${PROJECT_IS_TOP_LEVEL})
 option(CLUSTERKIT_UNITY "Compile sources in batches: two to three times as fast from scratch" ON)
-set(clusterkit_all_components core wire node file uv tls http service client server redis sim)
+set(clusterkit_all_components
+  core wire node file uv tls http service client group server redis sim)
 set(CLUSTERKIT_COMPONENTS ${clusterkit_all_components} CACHE STRING
   "Libraries to build; what they need is built too. Without wire no protobuf, without uv no libuv, without tls no OpenSSL")
 set(CLUSTERKIT_SANITIZE "" CACHE STRING "Sanitizers for everything, as for -fsanitize=")
@@ -75,11 +76,9 @@ endif()
 
 include(cmake/ClusterkitTarget.cmake)
 add_subdirectory(src)
+add_subdirectory(tools)
 if(CLUSTERKIT_BUILD_EXAMPLES)
   add_subdirectory(examples)
-elseif(CLUSTERKIT_BUILD_TOOLS AND "server" IN_LIST CLUSTERKIT_COMPONENTS
-       AND EXISTS ${PROJECT_SOURCE_DIR}/examples/clusterkit_top)
-  add_subdirectory(examples/clusterkit_top)
 endif()
 if(CLUSTERKIT_BUILD_TESTS)
   enable_testing()

@@ -30,7 +30,8 @@ class Clusterkit(ConanFile):  # type: ignore[misc]
     settings = ("os", "arch", "compiler", "build_type")
     options = {"with_rocksdb": [True, False]}
     default_options = {"with_rocksdb": False}
-    exports_sources = ("CMakeLists.txt", "LICENSE", "cmake/*", "include/*", "proto/*", "src/*")
+    exports_sources = ("CMakeLists.txt", "LICENSE", "cmake/*", "include/*", "proto/*", "src/*",
+                       "tools/*")
     test_package_folder = "tests/conan"
 
     def set_version(self) -> None:
@@ -59,7 +60,7 @@ class Clusterkit(ConanFile):  # type: ignore[misc]
         toolchain = CMakeToolchain(self)
         components = COMPONENTS + (["rocksdb"] if self.wants_rocksdb() else [])
         toolchain.cache_variables["CLUSTERKIT_COMPONENTS"] = ";".join(components)
-        for option in ("BUILD_TESTS", "BUILD_EXAMPLES", "BUILD_BENCH", "WERROR"):
+        for option in ("BUILD_TESTS", "BUILD_EXAMPLES", "BUILD_BENCH", "TOP", "WERROR"):
             toolchain.cache_variables[f"CLUSTERKIT_{option}"] = False
         toolchain.generate()
 

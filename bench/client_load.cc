@@ -30,6 +30,7 @@
 
 #include "absl/strings/str_cat.h"
 #include "absl/time/clock.h"
+#include "admin/overview/address_text.h"
 #include "arguments.h"
 #include "clusterkit/client/client.h"
 #include "clusterkit/random.h"
@@ -37,7 +38,6 @@
 #include "empty_machine.h"
 #include "key_store.h"
 #include "load.h"
-#include "ops/address_text.h"
 #include "wakes.h"
 
 namespace clusterkit::bench {

@@ -19,11 +19,11 @@
 #include "absl/time/time.h"
 #include "clusterkit/cluster_view.h"
 #include "clusterkit/message.h"
+#include "clusterkit/node.h"
 #include "clusterkit/random.h"
 #include "clusterkit/routing.h"
 #include "clusterkit/slot.h"
 #include "clusterkit/slot_map.h"
-#include "clusterkit/view_publisher.h"
 #include "clusterkit/wire/protobuf_codec.h"
 
 namespace clusterkit {

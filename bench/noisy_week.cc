@@ -13,7 +13,7 @@
 
 #include "absl/strings/str_cat.h"
 #include "arguments.h"
-#include "engine/hosted/hosting.h"
+#include "metadata/hosting.h"
 #include "sim/servers/deployment.h"
 #include "sim/servers/registers.h"
 #include "sim/servers/setup.h"

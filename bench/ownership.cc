@@ -14,7 +14,7 @@
 #include <vector>
 
 #include "clusterkit/server/group.h"
-#include "unit/test_shares.h"
+#include "controller/test_shares.h"
 
 namespace clusterkit {
 namespace {
@@ -23,13 +23,13 @@ double Seconds() {
   return std::chrono::duration<double>(std::chrono::steady_clock::now().time_since_epoch()).count();
 }
 
-// Each row is the worst of 20 joins and 20 losses in turn, and of five Zipf loads.
+// Each shard is the worst of 20 joins and 20 losses in turn, and of five Zipf loads.
 int Shares() {
   std::puts(
       "members | slots off even | moved/least: join, loss | Zipf: fullest/mean before, after; "
       "hottest slot/mean; plans");
   for (const size_t members : {3, 10, 200, 2000}) {
-    record::test::Sharing sharing(members);
+    metadata::test::Sharing sharing(members);
     double uneven = 0, join = 0, loss = 0;
     for (size_t round = 0; round < 20; ++round) {
       const double joined = sharing.Join();
@@ -44,8 +44,8 @@ int Shares() {
       double before = 0, after = 0, hottest = 0;
       int plans = 0;
       for (int salt = 0; salt < 5; ++salt) {
-        record::test::Sharing loaded = sharing;
-        const std::vector<float> loads = record::test::ZipfLoads(exponent, salt);
+        metadata::test::Sharing loaded = sharing;
+        const std::vector<float> loads = metadata::test::ZipfLoads(exponent, salt);
         before = std::max(before, loaded.Fullest(loads));
         int made = 0;
         while (made < 100 && loaded.EvenLoad(loads) > 0) ++made;

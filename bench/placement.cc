@@ -3,7 +3,7 @@
 // How well the placement function shares out a small cluster, how much it moves for that, and how
 // long it takes for a large one. Nothing is really moved. Times are processor times.
 
-#include "engine/placement/plan.h"
+#include "controller/placement/plan.h"
 
 #include <algorithm>
 #include <cmath>

@@ -1,12 +1,17 @@
-# One library of the project: warnings, include paths, alias, export name.
-#   clusterkit_library(core HEADERS a.h SOURCES a.cc b.cc PUBLIC absl::time PRIVATE ...)
-# HEADERS are its public ones, named from include/clusterkit; without them those are all in the
-# directory there that has the library's name. INTERNAL_API are private headers, named from src,
-# whose declarations the project's other libraries and programs link to.
+# One library of the project, if its component is wanted.
+#   clusterkit_library(core FOLDERS a+b c HEADERS a.h PUBLIC absl::time PRIVATE ...)
+# clusterkit_sources() explains FOLDERS and PROTOS. HEADERS are the public ones, named from
+# include/clusterkit; without them those are all in the directory there that has the library's name.
+# INTERNAL_API are private headers, named from src, whose declarations the project's other libraries
+# and programs link to.
 function(clusterkit_library name)
-  cmake_parse_arguments(ARG "" "" "HEADERS;INTERNAL_API;SOURCES;PUBLIC;PRIVATE" ${ARGN})
+  if(NOT name IN_LIST CLUSTERKIT_COMPONENTS)
+    return()
+  endif()
+  cmake_parse_arguments(ARG "" "" "FOLDERS;PROTOS;HEADERS;INTERNAL_API;PUBLIC;PRIVATE" ${ARGN})
   set(target clusterkit_${name})
-  add_library(${target} ${ARG_SOURCES})
+  add_library(${target})
+  clusterkit_sources(${target} PRIVATE FOLDERS ${ARG_FOLDERS} PROTOS ${ARG_PROTOS})
   add_library(clusterkit::${name} ALIAS ${target})
   if(NOT ARG_HEADERS)
     file(GLOB ARG_HEADERS CONFIGURE_DEPENDS RELATIVE ${PROJECT_SOURCE_DIR}/include/clusterkit
@@ -25,26 +30,57 @@ function(clusterkit_library name)
   clusterkit_export(${target} ${ARG_HEADERS} ${ARG_INTERNAL_API})
 endfunction()
 
-# Compiles the sources of each folder as one batch, so that a change compiles little, and a new file
-# moves no other file to another batch. An argument such as `a+b` joins small folders, because each
-# batch reads the same headers again. The target's own folder is `.`.
-function(clusterkit_batch_by_folder target)
+# Objects without a public header, which go into several libraries and programs.
+function(clusterkit_objects name)
+  cmake_parse_arguments(ARG "" "" "FOLDERS;PROTOS;LINK" ${ARGN})
+  set(target clusterkit_${name})
+  add_library(${target} OBJECT)
+  clusterkit_sources(${target} PUBLIC FOLDERS ${ARG_FOLDERS} PROTOS ${ARG_PROTOS})
+  target_include_directories(${target} PUBLIC ${PROJECT_SOURCE_DIR}/src)
+  target_link_libraries(${target} PUBLIC ${ARG_LINK})
+  clusterkit_warnings(${target})
+  if(BUILD_SHARED_LIBS)
+    set_target_properties(${target} PROPERTIES
+      CXX_VISIBILITY_PRESET hidden VISIBILITY_INLINES_HIDDEN ON)
+  endif()
+endfunction()
+
+# Gives a target all sources of FOLDERS, and the code of the schemas PROTOS, whose headers have the
+# scope `scope`. Each folder is compiled as one batch, so that a change compiles little. `a+b` joins
+# small folders, because each batch reads the same headers again.
+function(clusterkit_sources target scope)
+  cmake_parse_arguments(ARG "" "" "FOLDERS;PROTOS" ${ARGN})
   set_target_properties(${target} PROPERTIES UNITY_BUILD_MODE GROUP)
-  get_target_property(sources ${target} SOURCES)
-  foreach(source IN LISTS sources)
-    cmake_path(GET source PARENT_PATH batch)
-    if(batch STREQUAL "")
-      set(batch .)
-    endif()
-    foreach(joined IN LISTS ARGN)
-      string(REPLACE "+" ";" folders ${joined})
-      if(batch IN_LIST folders)
-        list(GET folders 0 batch)
-      endif()
-    endforeach()
-    string(MAKE_C_IDENTIFIER ${batch} batch)
-    set_source_files_properties(${source} PROPERTIES UNITY_GROUP ${batch})
+  foreach(joined IN LISTS ARG_FOLDERS)
+    string(REPLACE "+" ";" folders ${joined})
+    list(GET folders 0 first)
+    string(MAKE_C_IDENTIFIER ${first} batch)
+    list(TRANSFORM folders APPEND /*.cc)
+    file(GLOB sources CONFIGURE_DEPENDS ${folders})
+    target_sources(${target} PRIVATE ${sources})
+    set_source_files_properties(${sources} PROPERTIES UNITY_GROUP ${batch})
   endforeach()
+
+  set(root ${CMAKE_CURRENT_BINARY_DIR}/${target}_generated)
+  foreach(name IN LISTS ARG_PROTOS)
+    set(schema ${PROJECT_SOURCE_DIR}/proto/clusterkit/v1/${name}.proto)
+    set(stem ${root}/clusterkit/v1/${name}.pb)
+    file(MAKE_DIRECTORY ${root})
+    add_custom_command(OUTPUT ${stem}.cc ${stem}.h
+      COMMAND protobuf::protoc --cpp_out=${root} -I${PROJECT_SOURCE_DIR}/proto ${schema}
+      DEPENDS ${schema} protobuf::protoc
+      COMMENT "Generating ${name}.pb.cc"
+      VERBATIM)
+    target_sources(${target} PRIVATE ${stem}.cc ${stem}.h)
+    # Generated code is not ours to keep free of warnings.
+    set_source_files_properties(${stem}.cc PROPERTIES COMPILE_OPTIONS -w)
+    target_include_directories(${target} SYSTEM ${scope} ${root})
+  endforeach()
+endfunction()
+
+# These sources of a folder are not compiled.
+function(clusterkit_leave_out)
+  set_source_files_properties(${ARGN} PROPERTIES HEADER_FILE_ONLY ON)
 endfunction()
 
 # A shared library exports what these headers declare, and nothing else. So that no declaration

@@ -94,8 +94,10 @@ if(CLUSTERKIT_HTTPLIB_TARGET STREQUAL "PkgConfig::HTTPLIB")
 endif()
 set(pc_service REQUIRES clusterkit-node)
 set(pc_client REQUIRES clusterkit-core PRIVATE clusterkit-wire clusterkit-uv)
-set(pc_server REQUIRES clusterkit-service libuv
+set(pc_group REQUIRES clusterkit-node
   PRIVATE clusterkit-wire clusterkit-file clusterkit-uv clusterkit-http protobuf-lite)
+set(pc_server REQUIRES clusterkit-group clusterkit-service libuv
+  PRIVATE clusterkit-file clusterkit-uv)
 set(pc_redis REQUIRES clusterkit-core
   PRIVATE clusterkit-node clusterkit-wire clusterkit-file clusterkit-uv)
 set(pc_sim REQUIRES clusterkit-service PRIVATE clusterkit-wire absl_str_format protobuf-lite)
@@ -109,16 +111,19 @@ set(about_tls "clusterkit: links that no stranger reads or joins")
 set(about_http "clusterkit: metrics and a status page over HTTP")
 set(about_service "clusterkit: a sharded, replicated service around a state machine")
 set(about_client "clusterkit: calls such a service from any thread of any machine")
+set(about_group "clusterkit: a worker that shares keys with its peers")
 set(about_server "clusterkit: such a service as a process")
 set(about_redis "clusterkit: watches clusters of Redis and Valkey")
 set(about_sim "clusterkit: many nodes in one process and virtual time")
 set(about_rocksdb "clusterkit: a state machine on RocksDB")
 foreach(name IN LISTS CLUSTERKIT_COMPONENTS)
   set(component ${name})
-  # The server needs this library, so its component installs both.
-  if(name STREQUAL "http" AND "server" IN_LIST CLUSTERKIT_COMPONENTS)
-    set(component server)
-  endif()
+  # The component of a process also installs the libraries that only processes need.
+  foreach(process group server)
+    if(name MATCHES "^(http|group)$" AND process IN_LIST CLUSTERKIT_COMPONENTS)
+      set(component ${process})
+    endif()
+  endforeach()
   clusterkit_install_library(${name} ${component})
   clusterkit_pkgconfig(clusterkit-${name} ${component} "${about_${name}}" -lclusterkit_${name}
     ${pc_${name}})

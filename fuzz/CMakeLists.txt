@@ -104,8 +104,6 @@ clusterkit_fuzzer(core_formats_fuzz
 # as much. So this one has a core of its own.
 if(CLUSTERKIT_FUZZ)
   get_target_property(core_sources clusterkit_core SOURCES)
-  list(FILTER core_sources INCLUDE REGEX "^(base|model|engine|core)/")
-  list(TRANSFORM core_sources PREPEND ${PROJECT_SOURCE_DIR}/src/)
   clusterkit_fuzzer(core_fuzz SOURCES ${core_fuzz_sources} core/no_formats.cc ${core_sources})
   target_compile_options(core_fuzz PRIVATE -O2 -fno-sanitize=address,undefined
                                            -fno-sanitize-coverage=trace-cmp)

@@ -8,10 +8,10 @@
 #include <string_view>
 #include <utility>
 
+#include "adapters/wire/client_codec.h"
 #include "base/check.h"
+#include "base/framed_stream.h"
 #include "clusterkit/client_core.h"
-#include "wire/client_codec.h"
-#include "wire/framed_stream.h"
 
 namespace clusterkit {
 namespace {

@@ -15,8 +15,8 @@
 #include "absl/time/time.h"
 #include "core/bytes.h"
 #include "core/lies.h"
-#include "core/node_core.h"
 #include "core/world.h"
+#include "node/node_core.h"
 
 namespace {
 

@@ -6,8 +6,8 @@
 #include <string>
 #include <string_view>
 
-#include "file/checksum.h"
-#include "file/nodes_conf.h"
+#include "adapters/file/checksum.h"
+#include "adapters/file/nodes_conf.h"
 
 namespace {
 

@@ -1,5 +1,5 @@
-// A note about the record, or a saved record, of any content is read or refused. What was read is
-// written the same, and no request in a note makes a sound version unsound.
+// A message about the record, or a saved record, of any content is read or refused. What was read
+// is written the same, and no request in a message makes a sound version unsound.
 
 #include <cstdint>
 #include <cstdlib>
@@ -7,10 +7,10 @@
 #include <string>
 #include <string_view>
 
-#include "engine/record/note.h"
-#include "engine/record/proposal.h"
+#include "controller/proposal.h"
+#include "metadata/control_message.h"
 
-namespace clusterkit::record {
+namespace clusterkit::metadata {
 namespace {
 
 template <typename Value>
@@ -26,8 +26,8 @@ void Grant(const Version& version, const Report& report) {
   if (version.content->epoch.value > uint64_t{1} << 61) return;
   Proposal proposal(version);
   const Requests& requests = report.requests;
-  const NodeId& sender = report.seat.node;
-  if (requests.join) proposal.Join({report.seat, {}, {}, {}}, *requests.join, kMaxMembers);
+  const NodeId& sender = report.id.node;
+  if (requests.join) proposal.Join({report.id, {}, {}, {}}, *requests.join, kMaxMembers);
   if (proposal.content().Find(sender) != nullptr) {
     if (requests.in_sync) proposal.SetInSync(report, *requests.in_sync);
     if (requests.exports) proposal.SetExports(sender, *requests.exports);
@@ -41,17 +41,17 @@ void Grant(const Version& version, const Report& report) {
 void Check(std::string_view bytes) {
   if (const std::optional<Saved> saved = DecodeSaved(bytes)) CheckRoundTrip(*saved, DecodeSaved);
   if (const std::optional<Probe> probe = DecodeProbe(bytes)) CheckRoundTrip(*probe, DecodeProbe);
-  const std::optional<Note> note = DecodeNote(bytes);
-  if (!note) return;
-  CheckRoundTrip(*note, DecodeNote);
-  if (note->report && note->consensus && note->consensus->commit != nullptr)
-    Grant(*note->consensus->commit, *note->report);
+  const std::optional<ControlMessage> message = DecodeControlMessage(bytes);
+  if (!message) return;
+  CheckRoundTrip(*message, DecodeControlMessage);
+  if (message->report && message->raft && message->raft->commit != nullptr)
+    Grant(*message->raft->commit, *message->report);
 }
 
 }  // namespace
-}  // namespace clusterkit::record
+}  // namespace clusterkit::metadata
 
 extern "C" int LLVMFuzzerTestOneInput(const uint8_t* data, size_t size) {
-  clusterkit::record::Check({reinterpret_cast<const char*>(data), size});
+  clusterkit::metadata::Check({reinterpret_cast<const char*>(data), size});
   return 0;
 }

@@ -9,9 +9,9 @@
 #include <variant>
 
 #include "base/check.h"
-#include "service/copy/bookmark.h"
 #include "service/replication/copy_receiver.h"
 #include "service/replication/copy_sender.h"
+#include "service/storage/bookmark.h"
 #include "service/text_machine.h"
 
 namespace clusterkit {
@@ -30,7 +30,7 @@ void TellLeader(CopySender& sender, const CopyMessage& message) {
   } else if (const auto* confirm = std::get_if<ConfirmMessage>(&message)) {
     sender.OnConfirm(LinkId{1}, *confirm, Instant());
   }
-  sender.Feed(Turn::Spent());
+  sender.Feed(TimeSlice::Spent());
   for (const CopySender::Outgoing& out : sender.Take()) {
     if (out.message) CLUSTERKIT_CHECK(DecodeCopyMessage(EncodeCopyMessage(*out.message)).ok());
   }
@@ -53,7 +53,7 @@ void Run(std::string_view input) {
     const absl::StatusOr<CopyMessage> message = DecodeCopyMessage(TakeText(input));
     if (!message.ok()) continue;
     TellLeader(sender, *message);
-    follows = follows && receiver.Queue(*message, 0).ok() && receiver.Work(Turn()).ok();
+    follows = follows && receiver.Queue(*message, 0).ok() && receiver.Work(TimeSlice()).ok();
     replica.CheckInvariants();
   }
   // Whatever a copy has taken, it can read its own bookmark.

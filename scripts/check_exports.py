@@ -18,9 +18,10 @@ from typing import Dict, Iterator, List, NamedTuple, Set
 ROOT = pathlib.Path(__file__).resolve().parent.parent
 PREFIX = "libclusterkit_"
 # Programs that a shared build has, with the folders of their objects.
-TOOLS = {"clusterkit-ctl": ["src/ctl", "src/commands", "src/ops"],
-         "clusterkit-sim": ["src/sim/CMakeFiles/clusterkit-sim.dir"],
-         "clusterkit-top": ["examples/clusterkit_top"]}
+TOOLS = {"clusterkit-ctl": ["tools/ctl", "src/CMakeFiles/clusterkit_commands.dir",
+                            "src/CMakeFiles/clusterkit_overview.dir"],
+         "clusterkit-sim": ["tools/CMakeFiles/clusterkit-sim.dir"],
+         "clusterkit-top": ["tools/top"]}
 
 # Types as nm prints them: defined here alone, or wherever it is used.
 STRONG = set("TDRB")

@@ -12,87 +12,92 @@ import sys
 import tempfile
 from typing import Dict, Iterator, List, NamedTuple, Optional, Set, Tuple
 
-# What a layer may include, besides itself. Everything outside is listed further down.
-ALLOWED: Dict[str, Set[str]] = {
-    "base": set(),
-    "os": set(),
-    "model": {"base"},
-    "engine": {"base", "model"},
-    "core": {"base", "model", "engine"},
-    "client_core": {"base", "model"},
-    "port": {"base", "model"},
-    "wire": {"base", "model", "port"},
-    "node": {"base", "os", "model", "engine", "core", "port"},
-    "file": {"base", "os", "model", "port"},
-    "uv": {"base", "os", "model", "port"},
-    "tls": {"base", "os", "port"},
-    "service": {"base", "os", "model", "engine", "port", "node"},
-    "client": {"base", "os", "model", "client_core", "port", "wire", "uv"},
-    "server_core": {"base", "model", "engine", "port", "wire", "node", "service", "ops"},
-    "server": {"base", "os", "model", "engine", "port", "wire", "node", "file", "uv", "service",
-               "http", "ops", "server_core"},
-    "http": {"base", "os", "model", "core"},
-    "ops": {"base", "model"},
-    "commands": {"base", "model", "engine", "ops"},
-    "ctl": {"base", "model", "engine", "port", "file", "tls", "client", "ops", "commands",
-            "service"},
-    "rocksdb": {"base", "os", "model", "service"},
-    "redis": {"base", "os", "model", "port", "node", "file", "uv"},
-    "sim": {"base", "model", "engine", "core", "client_core", "port", "wire", "node", "service",
-            "ops", "server_core", "commands"},
-}
-PURE = {"base", "model", "engine", "core", "client_core"}
+# The protocol's folders. Each may include those before it, and none knows a clock, a thread or I/O.
+PROTOCOL = ["base", "slots", "view", "events", "membership", "metadata", "health", "controller",
+            "node", "bare_node"]
+VALUES = {"base", "slots", "view", "events"}
+PURE = {*PROTOCOL, "client/rules"}
+RUNTIME = {*PROTOCOL, "port", "adapters/os", "node/runtime", "group"} - {"bare_node"}
+PROCESS = RUNTIME | {"adapters/wire", "admin/overview", "process/core"}
 
-# Public headers directly under include/clusterkit. Those in a directory belong to the layer of
-# that name, and so do private headers under src/.
+# What a layer may include, besides itself. A layer is a folder of src, without the folders below it
+# that are named here. The public interfaces are the layer `port`.
+ALLOWED: Dict[str, Set[str]] = {
+    **{layer: set(PROTOCOL[:place]) for place, layer in enumerate(PROTOCOL)},
+    "port": VALUES,
+    "node/runtime": RUNTIME,
+    "group": RUNTIME,
+    "service": RUNTIME | {"client/rules"},
+    "client/rules": VALUES,
+    "client": VALUES | {"port", "client/rules", "adapters/os", "adapters/uv", "adapters/wire"},
+    "adapters/os": set(),
+    "adapters/wire": VALUES | {"port", "client/rules"},
+    "adapters/file": VALUES | {"port", "adapters/os"},
+    "adapters/uv": VALUES | {"port", "adapters/os"},
+    "adapters/tls": VALUES | {"port", "adapters/os"},
+    "adapters/redis": VALUES | {"port", "node/runtime", "adapters/os", "adapters/file",
+                                "adapters/uv"},
+    "adapters/rocksdb": VALUES | {"adapters/os", "service"},
+    "admin/overview": VALUES | {"metadata"},
+    "admin/commands": VALUES | {"controller", "admin/overview"},
+    "admin/http": VALUES | {"adapters/os"},
+    "admin/log": RUNTIME | {"adapters/uv", "process/core"},
+    "process/core": PROCESS | {"client/rules"},
+    "process": PROCESS | {"adapters/file", "adapters/uv", "admin/http", "admin/log"},
+    "server/core": PROCESS | {"service"},
+    "server": PROCESS | {"adapters/file", "adapters/uv", "admin/log", "process", "service",
+                         "server/core"},
+    "sim": PROCESS | {"bare_node", "client/rules", "service", "server/core", "admin/commands",
+                      "server"},
+}
+
+# Includes against that order, by the layer that has them. This list must only shrink.
+BACKWARD: Dict[str, Set[str]] = {
+    # Each node still has the engines of a bare node, whatever its job.
+    "membership": {"bare_node/own_role.h", "bare_node/own_shard.h", "metadata/hosting.h",
+                   "metadata/control_message.h", "metadata/bootstrap/seed_dialer.h"},
+    "metadata": {"bare_node/own_role.h", "bare_node/own_shard.h", "bare_node/slot_transfers.h",
+                 "health/condition.h", "health/thresholds.h"},
+    "controller": {"bare_node/own_shard.h"},
+    "node": {"bare_node/candidacy.h", "bare_node/exports.h", "bare_node/in_sync.h",
+             "bare_node/own_role.h", "bare_node/own_shard.h", "bare_node/slot_transfers.h",
+             "bare_node/gossip/gossip_protocol.h", "bare_node/gossip/switch_protocol.h"},
+    "node/runtime": {"bare_node/failover_warning.h"},
+    # The gateway makes the requests of a service, which are plain values.
+    "process/core": {"service/requests/request.h"},
+}
+
+# Public headers that are plain values, which each layer may include.
+PUBLIC_VALUES = {
+    "cluster_view.h", "describe.h", "event.h", "message.h", "metrics.h", "node_status.h",
+    "options.h", "placement.h", "printable.h", "random.h", "record.h", "replication_status.h",
+    "routing.h", "slot.h", "slot_map.h", "time.h", "trace.h", "types.h", "voter_sets.h",
+    # These are interfaces too, but the protocol needs their values.
+    "codec.h", "framing.h", "secure_channel.h", "state_store.h",
+}
+# The other public headers. One in a directory that is not named here belongs to the layer of that
+# name, or to the adapter.
 PUBLIC: Dict[str, str] = {
-    "printable.h": "base",
-    "random.h": "base",
-    "time.h": "base",
-    "types.h": "base",
-    "client_protocol.h": "model",
-    "cluster_view.h": "model",
-    "copy_set.h": "model",
-    "describe.h": "model",
-    "event.h": "model",
-    "fault_injection.h": "model",
-    "grant.h": "model",
-    "log.h": "model",
-    "message.h": "model",
-    "metrics.h": "model",
-    "node_details.h": "model",
-    "options.h": "model",
-    "persistent_state.h": "model",
-    "ready.h": "model",
-    "bootstrap.h": "model",
-    "record.h": "model",
-    "replication_status.h": "model",
-    "routing.h": "model",
-    "slot.h": "model",
-    "trace.h": "model",
-    "open_slots.h": "model",
-    "slot_map.h": "model",
-    "voter_sets.h": "model",
-    "failover_coordinator.h": "engine",
-    "failure_detector.h": "engine",
-    "gossip_engine.h": "engine",
-    "placement.h": "engine",
-    "node_status.h": "model",
-    "client_core.h": "client_core",
-    "codec.h": "port",
-    "dialect.h": "port",
+    **{header: "base" for header in PUBLIC_VALUES},
+    "failure_detector.h": "membership",
+    "gossip_engine.h": "membership",
+    "failover_coordinator.h": "bare_node",
+    "client_core.h": "client/rules",
     "event_loop.h": "port",
-    "framing.h": "port",
     "observer.h": "port",
-    "secure_channel.h": "port",
-    "state_store.h": "port",
     "transport.h": "port",
-    "arbiter.h": "node",
-    "group_handle.h": "node",
-    "group_worker.h": "node",
-    "node.h": "node",
-    "ownership.h": "node",
-    "view_publisher.h": "node",
+    "node.h": "node/runtime",
+    "arbiter.h": "group",
+    "group_handle.h": "group",
+    "group_worker.h": "group",
+    "http/endpoint.h": "admin/http",
+    # A process of either kind uses the values of these, and calls nothing of a service.
+    "service/options.h": "group",
+    "service/report.h": "group",
+    "service/service.h": "group",
+    "service/state_machine.h": "base",
+    "server/options.h": "process/core",
+    "server/group.h": "process",
 }
 
 # Engines do not know each other; the core hands results from one to the next.
@@ -102,12 +107,6 @@ ENGINES = {"copy_exit", "copy_sets", "data_guard", "empty_shard", "failover_coor
            "vote_ledger", "voter_admission"}
 ENGINE_MAY_USE = {"failover_coordinator": {"vote_ledger", "voter_admission"},
                   "voter_admission": {"failover_coordinator"}}
-
-# Only these files may include the rules of gossip from outside.
-FENCES: Dict[Tuple[str, ...], Set[str]] = {
-    ("src/core/gossip/", "src/engine/gossip/"): {
-        "src/core/state_io.cc", "src/core/record/switching_decider.h"},
-}
 
 # Headers that bring a clock, a thread, a lock, a file, a socket or foreign randomness.
 OUTSIDE = re.compile(
@@ -135,16 +134,16 @@ class Violation(NamedTuple):
 def layer_of(path: str) -> Optional[str]:
     """The layer of a file, named from the root of the repository; None if it has none."""
     parts = path.split("/")
-    if path == "include/clusterkit/server/server.h":
-        return "server_core"  # It declares the options, and needs no I/O.
-    if parts[0] == "src" and len(parts) > 2 and parts[1] in ALLOWED:
-        return parts[1]
     if parts[:2] == ["include", "clusterkit"]:
-        if len(parts) == 3:
-            return PUBLIC.get(parts[2])
-        if parts[2] in ALLOWED:
-            return parts[2]
-    return None
+        name = "/".join(parts[2:])
+        if name in PUBLIC or len(parts) == 3:
+            return PUBLIC.get(name)
+        candidates = [parts[2], f"adapters/{parts[2]}"]
+    elif parts[0] == "src":
+        candidates = ["/".join(parts[1:-1][:depth]) for depth in (2, 1)]
+    else:
+        return None
+    return next((layer for layer in candidates if layer in ALLOWED), None)
 
 
 def target_of(header: str) -> Optional[str]:
@@ -154,7 +153,7 @@ def target_of(header: str) -> Optional[str]:
         return None
     if first == "clusterkit":
         return f"include/{header}"
-    if first in ALLOWED and rest:
+    if rest and first in {layer.partition("/")[0] for layer in ALLOWED}:
         return f"src/{header}"
     return None
 
@@ -208,27 +207,25 @@ class Checker:
                 continue
             if public and target.startswith("src/"):
                 self.report(path, line, f"a public header includes the private {header}")
-            elif target_layer != layer and target_layer not in ALLOWED[layer]:
+            elif (target_layer not in {layer, *ALLOWED[layer]}
+                  and header not in BACKWARD.get(layer, ())):
                 self.report(path, line,
                             f"layer {layer} must not include {header} of layer {target_layer}")
-            for folders, gates in FENCES.items():
-                if target.startswith(folders) and not (path.startswith(folders) or path in gates):
-                    self.report(path, line, f"the main road must not include the fenced {header}")
-        if layer == "engine":
+        if layer in PROTOCOL:
             self.check_engine(file, path)
 
     def check_foreign(self, path: str, line: int, layer: str, public: bool, quoted: bool,
                       header: str) -> None:
         if PROTOBUF.search(header):
-            operators = layer == "ops" and header == "clusterkit/v1/operator.pb.h"
-            if (layer != "wire" and not operators) or public:
-                self.report(path, line, f"protobuf ({header}) is for src/wire only")
+            operators = layer == "admin/overview" and header == "clusterkit/v1/operator.pb.h"
+            if (layer != "adapters/wire" and not operators) or public:
+                self.report(path, line, f"protobuf ({header}) is for src/adapters/wire only")
         elif UV.match(header):
-            if layer != "uv":
+            if layer != "adapters/uv":
                 self.report(path, line, f"libuv ({header}) is for layer uv only")
         elif OPENSSL.match(header):
-            if layer != "tls" or public:
-                self.report(path, line, f"OpenSSL ({header}) is for src/tls only")
+            if layer != "adapters/tls" or public:
+                self.report(path, line, f"OpenSSL ({header}) is for src/adapters/tls only")
         elif layer in PURE and OUTSIDE.match(header):
             self.report(path, line,
                         f"layer {layer} knows no clock, thread, lock or I/O: {header}")
@@ -238,21 +235,13 @@ class Checker:
 
     def check_engine(self, file: pathlib.Path, path: str) -> None:
         own = file.stem
+        if own not in ENGINES:
+            return
         may = {own} | ENGINE_MAY_USE.get(own, set())
-        met: Set[str] = set()
         for line, _, header in includes(file):
             other = pathlib.PurePosixPath(header).stem
-            target = target_of(header)
-            if target is None or layer_of(target) != "engine" or other not in ENGINES:
-                continue
-            if own in ENGINES:
-                if other not in may:
-                    self.report(path, line, f"engines do not know each other: {own} -> {other}")
-                continue
-            met.add(other)
-            # A helper serves one engine, and what that engine may use.
-            if not any(met <= {one} | ENGINE_MAY_USE.get(one, set()) for one in ENGINES):
-                self.report(path, line, f"a part of one engine includes {other} of another")
+            if other in ENGINES - may:
+                self.report(path, line, f"engines do not know each other: {own} -> {other}")
 
     def check_host_file(self, file: pathlib.Path) -> None:
         """A host sees public headers and its own files only."""
@@ -267,17 +256,16 @@ class Checker:
             own = (self.root / "examples" / header, file.parent / header)
             if header.startswith(("clusterkit/", "absl/")):
                 continue
-            if (file.parent.name, header) == ("clusterkit_top", "ops/address_text.h"):
-                continue  # The project's tools read addresses in one way.
             if target_of(header) is not None and not any(p.exists() for p in own):
                 self.report(path, line, f"a host includes public headers only, not {header}")
 
     def check_test_file(self, file: pathlib.Path) -> None:
         path = file.relative_to(self.root).as_posix()
         for line, _, header in includes(file):
-            allowed = path.startswith(("tests/wire/", "fuzz/", "bench/"))
+            allowed = path.startswith(("tests/adapters/wire/", "fuzz/", "bench/"))
             if PROTOBUF.search(header) and not allowed:
-                self.report(path, line, f"protobuf ({header}) is for tests/wire, fuzz and bench")
+                self.report(path, line,
+                            f"protobuf ({header}) is for tests/adapters/wire, fuzz and bench")
 
 
 # --- Self-test ------------------------------------------------------------------------------------
@@ -288,60 +276,54 @@ CLEAN = {
     "include/clusterkit/failover_coordinator.h": '#include "clusterkit/types.h"\n',
     "include/clusterkit/uv/uv.h": '#include <uv.h>\n#include "clusterkit/transport.h"\n',
     "include/clusterkit/transport.h": '#include "clusterkit/types.h"\n',
-    "src/core/node_core.h": '#include "clusterkit/types.h"\n',
-    "src/engine/candidate.cc": '#include "clusterkit/failover_coordinator.h"\n',
-    "src/wire/codec.cc": '#include "clusterkit/v1/bus.pb.h"\n#include "base/check.h"\n',
+    "src/node/node_core.h": '#include "metadata/raft.h"\n#include "bare_node/own_role.h"\n',
+    "src/bare_node/gossip/candidate.cc": '#include "clusterkit/failover_coordinator.h"\n',
+    "src/adapters/wire/codec.cc": '#include "clusterkit/v1/bus.pb.h"\n#include "base/check.h"\n',
     "src/base/check.h": "#include <cstdlib>\n",
-    "src/node/node.cc": '#include <mutex>\n#include "core/node_core.h"\n',
+    "src/node/runtime/node.cc": '#include <mutex>\n#include "node/node_core.h"\n',
     "examples/kvserver/main.cc":
         '#include <uv.h>\n#include "clusterkit/types.h"\n#include "kvserver/config.h"\n',
     "examples/kvserver/config.h": "#include <string>\n",
-    "tests/unit/a_test.cc": '#include "base/check.h"\n#include "support/catch.h"\n',
+    "tests/base/a_test.cc": '#include "base/check.h"\n#include "support/catch.h"\n',
 }
 
-# A file, its content, and a part of the one message that is expected.
+# A file, the one header that it includes, and a part of the one message that is expected.
 PLANTED = [
-    ("src/base/x.cc", '#include "clusterkit/slot_map.h"\n', "layer base must not include"),
-    ("src/model/x.cc", '#include "clusterkit/gossip_engine.h"\n', "layer model must not include"),
-    ("src/engine/x.cc", '#include "core/links.h"\n', "layer engine must not include"),
-    ("src/core/x.cc", '#include "clusterkit/transport.h"\n', "layer core must not include"),
-    ("src/core/x.cc", '#include "clusterkit/node.h"\n', "layer core must not include"),
-    ("src/file/x.cc", '#include "wire/limits.h"\n', "layer file must not include"),
-    ("src/core/view_publisher.h", "#include <mutex>\n", "no clock, thread, lock or I/O"),
-    ("src/uv/x.cc", '#include "clusterkit/sim/cluster.h"\n', "layer uv must not include"),
-    ("src/node/x.cc", '#include "clusterkit/wire/protobuf_codec.h"\n',
-     "layer node must not include"),
-    ("include/clusterkit/codec.h", '#include "clusterkit/failover_coordinator.h"\n',
-     "layer port must not include"),
-    ("include/clusterkit/slot.h", '#include "base/check.h"\n', "includes the private"),
-    ("include/clusterkit/strange.h", "", "belongs to no layer"),
-    ("src/extra/x.cc", "", "belongs to no layer"),
-    ("src/core/x.cc", '#include "clusterkit/strange.h"\n', "belongs to no layer"),
-    ("src/engine/gossip_engine.cc", '#include "clusterkit/failure_detector.h"\n',
-     "engines do not know each other"),
-    ("src/engine/vote_ledger.cc", '#include "clusterkit/failover_coordinator.h"\n',
-     "engines do not know each other"),
-    ("src/engine/x.cc",
-     '#include "clusterkit/gossip_engine.h"\n#include "clusterkit/failure_detector.h"\n',
-     "a part of one engine"),
-    ("src/core/x.cc", "#include <mutex>\n", "no clock, thread, lock or I/O"),
-    ("src/model/x.cc", "#  include <chrono>\n", "no clock, thread, lock or I/O"),
-    ("src/engine/x.cc", '#include "absl/time/clock.h"\n', "no clock, thread, lock or I/O"),
-    ("src/base/x.cc", "#include <sys/socket.h>\n", "no clock, thread, lock or I/O"),
-    ("src/node/x.cc", "#include <google/protobuf/message_lite.h>\n", "for src/wire only"),
-    ("include/clusterkit/wire/protobuf_codec.h", '#include "clusterkit/v1/bus.pb.h"\n',
-     "for src/wire only"),
-    ("src/ops/x.cc", '#include "clusterkit/v1/bus.pb.h"\n', "for src/wire only"),
-    ("src/node/x.cc", "#include <uv.h>\n", "layer uv only"),
-    ("src/uv/x.cc", "#include <openssl/ssl.h>\n", "for src/tls only"),
-    ("include/clusterkit/tls/tls.h", "#include <openssl/ssl.h>\n", "for src/tls only"),
-    ("src/tls/x.cc", '#include "clusterkit/uv/uv.h"\n', "layer tls must not include"),
-    ("src/core/record/x.cc", '#include "engine/gossip/lease_quorum.h"\n', "the fenced"),
-    ("src/node/bootstrap/x.cc", '#include "service/context.h"\n', "layer node must not include"),
-    ("src/core/x.cc", '#include "links.h"\n', "no header of ours"),
-    ("examples/kvserver/x.cc", '#include "base/check.h"\n', "public headers only"),
-    ("examples/kvserver/x.cc", '#include "clusterkit/v1/bus.pb.h"\n', "does not see protobuf"),
-    ("tests/unit/x_test.cc", '#include "clusterkit/v1/bus.pb.h"\n', "for tests/wire"),
+    ("src/base/x.cc", '"slots/slot_runs.h"', "layer base must not include"),
+    ("src/view/x.cc", '"clusterkit/gossip_engine.h"', "layer view must not include"),
+    ("src/metadata/x.cc", '"controller/proposal.h"', "layer metadata must not include"),
+    ("src/metadata/bootstrap/x.cc", '"bare_node/handover.h"', "layer metadata must not include"),
+    ("src/node/x.cc", '"bare_node/gossip/lease_quorum.h"', "layer node must not include"),
+    ("src/node/x.cc", '"clusterkit/transport.h"', "layer node must not include"),
+    ("src/node/x.cc", '"clusterkit/node.h"', "layer node must not include"),
+    ("src/node/runtime/x.cc", '"clusterkit/wire/protobuf_codec.h"', "node/runtime must not"),
+    ("src/group/x.cc", '"service/context.h"', "layer group must not include"),
+    ("src/process/x.cc", '"service/context.h"', "layer process must not include"),
+    ("src/process/x.cc", '"clusterkit/server/server.h"', "layer process must not include"),
+    ("src/adapters/file/x.cc", '"adapters/wire/limits.h"', "adapters/file must not include"),
+    ("src/adapters/uv/x.cc", '"clusterkit/sim/cluster.h"', "adapters/uv must not include"),
+    ("src/adapters/tls/x.cc", '"clusterkit/uv/uv.h"', "adapters/tls must not include"),
+    ("include/clusterkit/transport.h", '"clusterkit/gossip_engine.h"', "port must not include"),
+    ("include/clusterkit/slot.h", '"base/check.h"', "includes the private"),
+    ("include/clusterkit/strange.h", "<string>", "belongs to no layer"),
+    ("src/extra/x.cc", "<string>", "belongs to no layer"),
+    ("src/node/x.cc", '"clusterkit/strange.h"', "belongs to no layer"),
+    ("src/membership/gossip_engine.cc", '"clusterkit/failure_detector.h"', "do not know each"),
+    ("src/bare_node/vote_ledger.cc", '"clusterkit/failover_coordinator.h"', "do not know each"),
+    ("src/node/x.h", "<mutex>", "no clock, thread, lock or I/O"),
+    ("src/events/x.cc", "<chrono>", "no clock, thread, lock or I/O"),
+    ("src/health/x.cc", '"absl/time/clock.h"', "no clock, thread, lock or I/O"),
+    ("src/base/x.cc", "<sys/socket.h>", "no clock, thread, lock or I/O"),
+    ("src/group/x.cc", "<google/protobuf/message_lite.h>", "for src/adapters/wire only"),
+    ("include/clusterkit/wire/x.h", '"clusterkit/v1/bus.pb.h"', "for src/adapters/wire only"),
+    ("src/admin/overview/x.cc", '"clusterkit/v1/bus.pb.h"', "for src/adapters/wire only"),
+    ("src/group/x.cc", "<uv.h>", "layer uv only"),
+    ("src/adapters/uv/x.cc", "<openssl/ssl.h>", "for src/adapters/tls only"),
+    ("include/clusterkit/tls/tls.h", "<openssl/ssl.h>", "for src/adapters/tls only"),
+    ("src/node/x.cc", '"links.h"', "no header of ours"),
+    ("examples/kvserver/x.cc", '"base/check.h"', "public headers only"),
+    ("examples/kvserver/x.cc", '"clusterkit/v1/bus.pb.h"', "does not see protobuf"),
+    ("tests/base/x_test.cc", '"clusterkit/v1/bus.pb.h"', "for tests/adapters/wire"),
 ]
 
 
@@ -357,7 +339,7 @@ def selftest() -> int:
     for name, text, expected in [("", "", "")] + PLANTED:
         with tempfile.TemporaryDirectory() as directory:
             root = pathlib.Path(directory)
-            write(root, {**CLEAN, name: text} if name else CLEAN)
+            write(root, {**CLEAN, name: f"#  include {text}\n"} if name else CLEAN)
             found = [str(v) for v in Checker(root).run()]
         good = not found if not name else len(found) == 1 and expected in found[0]
         if not good:

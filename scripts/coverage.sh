@@ -51,7 +51,8 @@ done
 "$build/bin/clusterkit-sim" --seeds "0-$((seeds - 1))" --no-large --no-coverage --jobs 1 \
   --out "$build" >"$build/campaign.log"
 
-say "lines of src/core, src/engine and src/model"
+say "lines of the protocol"
 mkdir -p "$build/html"
-gcovr --root . --filter 'src/(core|engine|model)/' --exclude-unreachable-branches \
+gcovr --root . --exclude-unreachable-branches \
+  --filter 'src/(slots|view|events|membership|metadata|health|controller|node|bare_node)/' \
   --html-details "$build/html/index.html" --txt - "$build"

@@ -11,7 +11,8 @@ case ${1:--h} in -h | --help) exec sed -n '1d; /^#/!q; s/^# \{0,1\}//p' "$0" ;; 
 
 # After a change of these paths, put a commit here in which .ci/run has passed.
 passed=6e7e1427
-paths=(CMakeLists.txt cmake include proto 'src/*CMakeLists.txt' tests/consumer
+paths=(CMakeLists.txt cmake include proto 'src/*CMakeLists.txt'
+       'tools/*CMakeLists.txt' tests/consumer
        ':(exclude,glob)tests/*/CMakeLists.txt')
 
 root=$(dirname "$0")/..

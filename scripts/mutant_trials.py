@@ -110,7 +110,7 @@ def written_tests(kind: str) -> Iterator[Test]:
         for folder in ("found", "groups", "pods", "record", "servers"):
             yield from map(replay, sorted((ROOT / "tests/sim" / folder).glob("*.txt")))
     if kind == "scenario":
-        for file in sorted((ROOT / "tests/scenarios").glob("[a-z]*.txt")):
+        for file in sorted((ROOT / "tests/bare_node/scenarios").glob("[a-z]*.txt")):
             yield Test(kind, file.stem,
                        ["env", f"CLUSTERKIT_SCENARIO={file.name}", str(OUT / SCENARIOS)])
     for program in (str(OUT / name) for name in KINDS[kind] if name not in (SIMULATOR, SCENARIOS)):

@@ -41,7 +41,8 @@ from mutant_trials import (KINDS, OUT, ROOT, SWITCH, Problem, Test, Verdict,  # 
                            drawn_tests, judge, likeliest_first, reseed, survey)
 
 BUILD = ROOT / "build/release"
-LAYERS = ("model", "engine", "core", "node", "service")
+LAYERS = ("base", "slots", "view", "events", "membership", "metadata", "health", "controller",
+          "node", "bare_node", "group", "service")
 
 
 class Source(NamedTuple):

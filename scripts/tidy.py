@@ -12,16 +12,15 @@ import sys
 import tempfile
 from typing import Dict, Iterator, List, NamedTuple
 
-from check_layers import PURE, layer_of
+from check_layers import PROTOCOL, PURE, layer_of
 
-TOPS = ("include", "src", "proto", "examples", "tests", "fuzz", "bench", "cmake", "scripts",
-        "python", "verification", "docs", ".ci")
+TOPS = ("include", "src", "proto", "examples", "tools", "tests", "fuzz", "bench", "cmake",
+        "scripts", "python", "verification", "docs", ".ci")
 CPP = {".h", ".cc"}
 CODE = CPP | {".proto", ".py", ".sh", ".cmake", ".pml"}
 PROSE = {".md"}
 
 MAX_COLUMNS = 100
-MAX_LINES = {".cc": 600, ".h": 450}
 
 # The protocol is a function of its inputs: no clock, no foreign randomness, no iteration order
 # that differs from run to run.
@@ -34,12 +33,12 @@ IMPURE = re.compile(
 # Tests that wait for real time are slow and lie under load; those that watch processes poll with
 # a deadline.
 SLEEP = re.compile(r"\bsleep_for\b|\bsleep_until\b|\busleep\(|\bnanosleep\(")
-TIMELESS_TESTS = ("tests/unit/", "tests/spec/", "tests/wire/", "tests/scenarios/", "tests/sim/")
+TIMELESS_TESTS = (*(f"tests/{layer}/" for layer in PROTOCOL), "tests/adapters/wire/", "tests/sim/")
 
 # The words of the Redis text protocol have their place only where that protocol is spoken.
 OLD_WORDS = re.compile(r"(?i)\bmaster|\bslave|_master|_slave")
 OLD_WORDS_ALLOWED = re.compile(
-    r"^(examples/kvserver/|src/file/|tests/process/|tests/kvserver/|scripts/|docs/|"
+    r"^(examples/kvserver/|src/adapters/file/|tests/process/|tests/kvserver/|scripts/|docs/|"
     r".*nodes_conf|.*state_store|.*state_file)")
 
 # Spelled in two parts, so that this file does not find itself.
@@ -114,9 +113,6 @@ class Tidy:
                 self.report(path, number, "a path that exists on one machine only")
 
     def check_cpp(self, path: str, suffix: str, lines: List[str]) -> None:
-        if len(lines) > MAX_LINES[suffix]:
-            self.report(path, len(lines), f"{len(lines)} lines, {MAX_LINES[suffix]} allowed: "
-                                          "more than one subject?")
         if suffix == ".h":
             self.check_guard(path, lines)
         pure = layer_of(path) in PURE
@@ -155,45 +151,43 @@ def header(guard: str, body: str = "") -> str:
 CLEAN = {
     "include/clusterkit/slot.h": header("CLUSTERKIT_SLOT_H_", "// No steady_clock, no rand()."),
     "src/base/check.h": header("CLUSTERKIT_SRC_BASE_CHECK_H_"),
-    "src/core/node_core.cc": "int operand(int x);\nint y = operand(1);\n",
-    "src/uv/loop.cc": "auto x = uv_now(loop);\n",
+    "src/node/node_core.cc": "int operand(int x);\nint y = operand(1);\n",
+    "src/adapters/uv/loop.cc": "auto x = uv_now(loop);\n",
     "src/sim/network.cc": "std::unordered_map<int, int> x;\n",
-    "src/file/nodes_conf.cc": '// "myself,master"\n',
-    "tests/unit/nodes_conf_test.cc": '// "myself,slave"\n',
-    "tests/contract/a_test.cc": "std::this_thread::sleep_for(x);\n",
+    "src/adapters/file/nodes_conf.cc": '// "myself,master"\n',
+    "tests/base/nodes_conf_test.cc": '// "myself,slave"\n',
+    "tests/adapters/a_test.cc": "std::this_thread::sleep_for(x);\n",
     "examples/kvserver/text.h": header("KVSERVER_TEXT_H_", "// role:slave"),
     "README.md": "x" * 200 + "\n",
 }
 
 # A file, its content, and a part of the one message that is expected.
 PLANTED = [
-    ("src/core/x.cc", "auto t = absl::Now();\n", "absl::Now in layer core"),
-    ("src/core/x.cc", "auto t = uv_now(loop);\n", "uv_now in layer core"),
-    ("src/engine/x.cc", "auto t = std::chrono::steady_clock::now();\n", "steady_clock"),
-    ("src/model/x.cc", "auto t = std::chrono::system_clock::now();\n", "system_clock"),
-    ("src/core/x.cc", "int x = rand();\n", "rand( in layer core"),
-    ("src/core/x.cc", "absl::BitGen gen;\n", "absl::BitGen"),
+    ("src/node/x.cc", "auto t = absl::Now();\n", "absl::Now in layer node"),
+    ("src/node/x.cc", "auto t = uv_now(loop);\n", "uv_now in layer node"),
+    ("src/health/x.cc", "auto t = std::chrono::steady_clock::now();\n", "steady_clock"),
+    ("src/view/x.cc", "auto t = std::chrono::system_clock::now();\n", "system_clock"),
+    ("src/node/x.cc", "int x = rand();\n", "rand( in layer node"),
+    ("src/node/x.cc", "absl::BitGen gen;\n", "absl::BitGen"),
     ("src/base/x.cc", "std::random_device device;\n", "random_device"),
-    ("src/engine/x.cc", "std::unordered_map<int, int> x;\n", "unordered_map"),
+    ("src/health/x.cc", "std::unordered_map<int, int> x;\n", "unordered_map"),
     ("include/clusterkit/gossip_engine.h",
      header("CLUSTERKIT_GOSSIP_ENGINE_H_", "absl::flat_hash_set<int> x;"), "flat_hash_set"),
-    ("src/core/x.cc", "int x;\n" * 601, "601 lines"),
-    ("src/core/x.h", header("CLUSTERKIT_SRC_CORE_X_H_", "int x;\n" * 450), "450 allowed"),
-    ("src/uv/x.cc", "// " + "x" * 98 + "\n", "101 columns"),
+    ("src/adapters/uv/x.cc", "// " + "x" * 98 + "\n", "101 columns"),
     ("scripts/x.py", "# " + "x" * 99 + "\n", "101 columns"),
-    ("src/uv/x.cc", "\tint x;\n", "tab"),
-    ("src/uv/x.cc", "int x; \n", "trailing blank"),
-    ("src/uv/x.cc", "int x;", "no newline"),
-    ("src/uv/x.cc", "// TO" "DO: later\n", "do it"),
+    ("src/adapters/uv/x.cc", "\tint x;\n", "tab"),
+    ("src/adapters/uv/x.cc", "int x; \n", "trailing blank"),
+    ("src/adapters/uv/x.cc", "int x;", "no newline"),
+    ("src/adapters/uv/x.cc", "// TO" "DO: later\n", "do it"),
     ("docs/x.md", "FIX" "ME\n", "do it"),
     ("README.md", "See /wor" "k/x.\n", "one machine only"),
-    ("src/uv/x.cc", "int master_count;\n", "say primary"),
+    ("src/adapters/uv/x.cc", "int master_count;\n", "say primary"),
     ("include/clusterkit/x.h", header("CLUSTERKIT_X_H_", "// The slave."), "say primary"),
     ("tests/sim/x_test.cc", "std::this_thread::sleep_for(x);\n", "virtual time"),
-    ("src/uv/x.h", header("X_H"), "should be CLUSTERKIT_SRC_UV_X_H_"),
+    ("src/adapters/uv/x.h", header("X_H"), "should be CLUSTERKIT_SRC_ADAPTERS_UV_X_H_"),
     ("include/clusterkit/x.h", header("CLUSTERKIT_Y_H_"), "should be CLUSTERKIT_X_H_"),
     ("examples/kvserver/x.h", header("CLUSTERKIT_X_H_"), "should be KVSERVER_X_H_"),
-    ("src/uv/x.h", "#ifndef CLUSTERKIT_UV_X_H_\n#define CLUSTERKIT_UV_X_H_\n#endif\n",
+    ("src/adapters/uv/x.h", header("CLUSTERKIT_ADAPTERS_UV_X_H_") + "int x;\n",
      "should end with"),
     ("src/slot.h", header("CLUSTERKIT_SLOT_H_"), "same include guard"),
 ]

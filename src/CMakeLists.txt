@@ -1,209 +1,143 @@
-# Layers 0 to 3 and the ports: the protocol. Abseil only.
-set(node_headers arbiter.h group_handle.h group_worker.h node.h ownership.h view_publisher.h)
+# The libraries, each made of whole folders. docs/internals/architecture.md tells what each folder
+# holds.
+
+# --- The protocol: deterministic, and with Abseil only --------------------------------------------
+
+set(node_headers arbiter.h group_handle.h group_worker.h node.h)
 file(GLOB core_headers CONFIGURE_DEPENDS RELATIVE ${PROJECT_SOURCE_DIR}/include/clusterkit
   ${PROJECT_SOURCE_DIR}/include/clusterkit/*.h)
 list(REMOVE_ITEM core_headers ${node_headers})
 
 clusterkit_library(core
+  FOLDERS base+slots+view+events+client/rules health+controller/failover membership metadata
+    metadata/bootstrap+node controller+controller/placement+controller/assignment bare_node
+    bare_node/gossip
   HEADERS ${core_headers}
-  INTERNAL_API engine/group/load_estimate.h engine/health/commit_watch.h engine/health/exclusions.h
-    engine/health/lag_meter.h engine/health/probations.h engine/health/progress_watch.h
-    core/node_core.h engine/placement/plan.h engine/record/note.h
-    engine/gossip/vote_ledger.h engine/gossip/voter_admission.h
-    engine/hosted/reports.h engine/shard/copy_sets.h model/shard_index.h wire/framed_stream.h
-  SOURCES
-    base/crc16.cc
-    base/hex.cc
-    base/random.cc
-    base/utf8.cc
-    model/client_protocol.cc
-    model/cluster_view.cc
-    model/copy_set.cc
-    model/describe.cc
-    model/describe_event.cc
-    model/describe_trace.cc
-    model/event.cc
-    model/list_metrics.cc
-    model/log.cc
-    model/message.cc
-    model/metrics.cc
-    model/node_details.cc
-    model/node_table.cc
-    model/options.cc
-    model/owners_heard.cc
-    model/record.cc
-    model/record_content.cc
-    model/routing.cc
-    model/shard_index.cc
-    model/shard_leader.cc
-    model/slot.cc
-    model/slot_map.cc
-    model/open_slots.cc
-    model/voter_list.cc
-    model/voter_sets.cc
-    engine/gossip/candidate.cc
-    engine/gossip/failover_coordinator.cc
-    engine/gossip/lease_quorum.cc
-    engine/gossip/vote_ledger.cc
-    engine/gossip/voter_admission.cc
-    engine/group/load_estimate.cc
-    engine/group/load_shares.cc
-    engine/group/shares.cc
-    engine/health/commit_watch.cc
-    engine/health/exclusions.cc
-    engine/health/lag_meter.cc
-    engine/health/lag_scores.cc
-    engine/health/owner_watch.cc
-    engine/health/probations.cc
-    engine/health/progress_watch.cc
-    engine/health/quick_detector.cc
-    engine/hosted/reports.cc
-    engine/hosted/stalled_splits.cc
-    engine/hosted/vacancies.cc
-    engine/membership/bulletin.cc
-    engine/membership/failure_detector.cc
-    engine/membership/gossip_engine.cc
-    engine/membership/landmarks.cc
-    engine/membership/membership.cc
-    engine/placement/balance.cc
-    engine/placement/board.cc
-    engine/placement/forecast.cc
-    engine/placement/input.cc
-    engine/placement/placement.cc
-    engine/placement/repair.cc
-    engine/placement/requests.cc
-    engine/placement/split.cc
-    engine/placement/text.cc
-    engine/record/consensus.cc
-    engine/record/difference.cc
-    engine/record/leases.cc
-    engine/record/note.cc
-    engine/record/proposal.cc
-    engine/record/proposal_group.cc
-    engine/record/proposal_hosted.cc
-    engine/record/recovery.cc
-    engine/record/switch.cc
-    engine/record/voter_choice.cc
-    engine/shard/authority.cc
-    engine/shard/copy_sets.cc
-    engine/shard/data_guard.cc
-    engine/shard/empty_shard.cc
-    engine/shard/handover.cc
-    engine/shard/members.cc
-    engine/shard/own_copy.cc
-    engine/shard/replica_migration.cc
-    engine/shard/serving.cc
-    engine/shard/slot_marks.cc
-    engine/shard/slot_mover.cc
-    core/addresses.cc
-    core/causes.cc
-    core/commands.cc
-    core/connections.cc
-    core/current_epoch.cc
-    core/effect_runner.cc
-    core/handshake.cc
-    core/health_monitor.cc
-    core/heartbeats.cc
-    core/inbox.cc
-    core/invariants.cc
-    core/journal.cc
-    core/links.cc
-    core/measure.cc
-    core/meter.cc
-    core/node_core.cc
-    core/outbox.cc
-    core/own_role.cc
-    core/peers.cc
-    core/slot_transfers.cc
-    core/state_io.cc
-    core/topology.cc
-    core/gossip/acceptor.cc
-    core/gossip/candidate.cc
-    core/gossip/claims.cc
-    core/gossip/forgetting.cc
-    core/gossip/gossip_decider.cc
-    core/gossip/own_data.cc
-    core/gossip/lease_grants.cc
-    core/gossip/own_slots.cc
-    core/gossip/peer_roles.cc
-    core/gossip/voters.cc
-    core/record/absences.cc
-    core/record/agreement.cc
-    core/record/candidacy.cc
-    core/record/command_queue.cc
-    core/record/controller.cc
-    core/record/metadata_replication.cc
-    core/record/exports.cc
-    core/record/health_subscriber.cc
-    core/record/hosted_leases.cc
-    core/record/in_sync.cc
-    core/record/health_publisher.cc
-    core/record/metadata_store.cc
-    core/record/leases.cc
-    core/record/neighbours.cc
-    core/record/node_health.cc
-    core/record/placer.cc
-    core/record/probing.cc
-    core/record/relay.cc
-    core/record/projection.cc
-    core/record/record_commands.cc
-    core/record/record_decider.cc
-    core/record/slot_assigner.cc
-    core/record/status.cc
-    core/record/succession.cc
-    core/record/switching_decider.cc
-    core/record/record_departure.cc
-    core/record/sealing.cc
-    core/record/token_base.cc
-    core/seeds/allegiance.cc
-    core/seeds/founding_decider.cc
-    core/seeds/seed_dialer.cc
-    core/seeds/seed_inputs.cc
-    core/seeds/seekers.cc
-    core/seeds/start_over.cc
-    engine/seeds/arbiter_value.cc
-    engine/seeds/arbitration.cc
-    engine/seeds/founding.cc
-    engine/seeds/heritage.cc
-    engine/seeds/seed_book.cc
+  INTERNAL_API controller/assignment/load_estimate.h health/commit_watch.h health/exclusions.h
+    health/lag_meter.h controller/probations.h controller/failover/progress_watch.h node/node_core.h
+    controller/placement/plan.h metadata/control_message.h bare_node/gossip/vote_ledger.h
+    bare_node/gossip/voter_admission.h controller/failover/replica_reports.h metadata/copy_sets.h
+    metadata/shard_index.h base/framed_stream.h bare_node/failover_warning.h
   PUBLIC absl::status absl::statusor absl::strings absl::time absl::span
          absl::function_ref absl::any_invocable absl::btree)
 
-# What a client of a service decides. The simulator runs it too, and must build without libuv.
-target_sources(clusterkit_core PRIVATE
-  client_core/attempts.cc client_core/client_core.cc client_core/directory.cc)
+# --- The three jobs -------------------------------------------------------------------------------
 
-# Framing needs no protobuf. It belongs to the core library, so that a transport can cut its stream
-# into frames whatever the codec.
-target_sources(clusterkit_core PRIVATE wire/framed_stream.cc wire/framing.cc)
+clusterkit_library(node
+  FOLDERS node/runtime+group
+  HEADERS ${node_headers}
+  INTERNAL_API node/runtime/seed_joining.h group/grants.h group/member_access.h
+    node/runtime/internals.h
+    # Exported headers name its classes, which makes those classes visible.
+    group/member_state.h
+  PUBLIC clusterkit_core
+  PRIVATE Threads::Threads)
 
-clusterkit_batch_by_folder(clusterkit_core
-  model+base+wire+client_core engine/gossip+core/gossip engine/health+engine/hosted
-  engine/placement+engine/group engine/shard+engine/membership engine/seeds+core/seeds)
+clusterkit_library(service
+  FOLDERS service/storage+service/splits service/replication service/shards+service
+    service/requests+service/migration
+  INTERNAL_API service/storage/bookmark.h service/requests/traffic.h
+    service/storage/harmful_calls.h
+    service/migration/former_layout.h service/migration/merge.h
+  PUBLIC clusterkit_node)
 
-# Objects without a public header, which go into several libraries and programs.
-function(clusterkit_private_objects name)
-  cmake_parse_arguments(ARG "" "" "SOURCES;LINK" ${ARGN})
-  add_library(clusterkit_${name} OBJECT ${ARG_SOURCES})
-  target_include_directories(clusterkit_${name} PUBLIC ${PROJECT_SOURCE_DIR}/src)
-  target_link_libraries(clusterkit_${name} PUBLIC ${ARG_LINK})
-  clusterkit_warnings(clusterkit_${name})
-  if(BUILD_SHARED_LIBS)
-    set_target_properties(clusterkit_${name} PROPERTIES
-      CXX_VISIBILITY_PRESET hidden VISIBILITY_INLINES_HIDDEN ON)
-  endif()
-endfunction()
+clusterkit_library(client
+  FOLDERS client
+  INTERNAL_API client/connection.h
+  PUBLIC clusterkit_core
+  PRIVATE clusterkit_uv clusterkit_wire Threads::Threads)
 
-if("server" IN_LIST CLUSTERKIT_COMPONENTS OR "sim" IN_LIST CLUSTERKIT_COMPONENTS)
-  add_subdirectory(ops)
-  add_subdirectory(server_core)
-  add_subdirectory(commands)
+# --- Adapters: one for each outside dependency ----------------------------------------------------
+
+clusterkit_library(wire
+  FOLDERS adapters/wire
+  PROTOS bus client
+  INTERNAL_API adapters/wire/client_codec.h
+  PUBLIC clusterkit_core
+  PRIVATE protobuf::libprotobuf-lite)
+
+clusterkit_library(file
+  FOLDERS adapters/file
+  INTERNAL_API adapters/file/files.h adapters/file/nodes_conf.h
+  PUBLIC clusterkit_core)
+
+clusterkit_library(uv
+  FOLDERS adapters/uv
+  INTERNAL_API adapters/uv/address.h adapters/uv/blocking_threads.h adapters/uv/own_loop.h
+    adapters/uv/serving_thread.h
+  PUBLIC clusterkit_core PkgConfig::LIBUV
+  PRIVATE Threads::Threads)
+
+clusterkit_library(tls
+  FOLDERS adapters/tls
+  PUBLIC clusterkit_core
+  PRIVATE OpenSSL::SSL)
+
+clusterkit_library(redis
+  FOLDERS adapters/redis
+  PUBLIC clusterkit_core
+  PRIVATE clusterkit_node clusterkit_file clusterkit_uv)
+
+clusterkit_library(rocksdb
+  FOLDERS adapters/rocksdb
+  PUBLIC clusterkit_service ${CLUSTERKIT_ROCKSDB_TARGET})
+
+# --- For operators --------------------------------------------------------------------------------
+
+if("http" IN_LIST CLUSTERKIT_COMPONENTS)
+  add_subdirectory(admin/http)
 endif()
-foreach(component wire node file uv tls http service client server redis sim rocksdb)
-  if(component IN_LIST CLUSTERKIT_COMPONENTS)
-    add_subdirectory(${component})
+
+# No header of these is public, so their objects go into the processes, the simulator and
+# the tools.
+if("group" IN_LIST CLUSTERKIT_COMPONENTS OR "sim" IN_LIST CLUSTERKIT_COMPONENTS)
+  clusterkit_objects(overview
+    FOLDERS admin/overview
+    PROTOS operator
+    LINK clusterkit_core protobuf::libprotobuf-lite)
+  if(nlohmann_json_FOUND)
+    target_link_libraries(clusterkit_overview PRIVATE nlohmann_json::nlohmann_json)
+    set_source_files_properties(admin/overview/overview_json.cc PROPERTIES UNITY_GROUP json)
+  else()
+    clusterkit_leave_out(admin/overview/overview_json.cc)
   endif()
-endforeach()
+  clusterkit_objects(process_core FOLDERS process/core LINK clusterkit_node clusterkit_overview)
+endif()
+if("server" IN_LIST CLUSTERKIT_COMPONENTS OR "sim" IN_LIST CLUSTERKIT_COMPONENTS)
+  clusterkit_objects(server_core FOLDERS server/core LINK clusterkit_service)
+  clusterkit_objects(commands FOLDERS admin/commands LINK clusterkit_overview)
+endif()
+
+# --- Processes, real and simulated ----------------------------------------------------------------
+
+# It has all that the two kinds of process share, and no replication.
+clusterkit_library(group
+  FOLDERS process+admin/log
+  HEADERS server/group.h server/options.h service/options.h service/state_machine.h
+  INTERNAL_API admin/log/sink.h process/os_process.h process/stop_signals.h
+  PUBLIC clusterkit_node
+  PRIVATE clusterkit_file clusterkit_uv clusterkit_wire clusterkit_http Threads::Threads
+    protobuf::libprotobuf-lite $<BUILD_INTERFACE:clusterkit_process_core>
+    $<BUILD_INTERFACE:clusterkit_overview>)
+if(CLUSTERKIT_HAS_HTTP)
+  clusterkit_leave_out(process/http_monitor_none.cc)
+else()
+  clusterkit_leave_out(process/http_monitor.cc process/status_metrics.cc)
+endif()
+
+clusterkit_library(server
+  FOLDERS server
+  HEADERS server/server.h server/server_thread.h
+  PUBLIC clusterkit_group clusterkit_service PkgConfig::LIBUV
+  PRIVATE clusterkit_file clusterkit_uv Threads::Threads $<BUILD_INTERFACE:clusterkit_server_core>)
+
+clusterkit_library(sim
+  FOLDERS sim sim/campaign sim/checkers sim/pods sim/servers
+  INTERNAL_API sim/campaign/campaign_main.h sim/data_plane.h sim/history.h sim/pods/setup.h
+  PUBLIC clusterkit_service
+  PRIVATE clusterkit_wire absl::str_format Threads::Threads protobuf::libprotobuf-lite
+    $<BUILD_INTERFACE:clusterkit_commands> $<BUILD_INTERFACE:clusterkit_process_core>
+    $<BUILD_INTERFACE:clusterkit_server_core> $<BUILD_INTERFACE:clusterkit_overview>)
 
 # Enough for `cmake --install`: without tests and examples.
 if(PROJECT_IS_TOP_LEVEL)
@@ -211,8 +145,4 @@ if(PROJECT_IS_TOP_LEVEL)
   foreach(component IN LISTS CLUSTERKIT_COMPONENTS)
     add_dependencies(libraries clusterkit_${component})
   endforeach()
-endif()
-
-if(CLUSTERKIT_BUILD_TOOLS AND "server" IN_LIST CLUSTERKIT_COMPONENTS)
-  add_subdirectory(ctl)
 endif()

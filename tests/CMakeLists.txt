@@ -87,13 +87,20 @@ endfunction()
 
 set(if_interface_changed ${PROJECT_SOURCE_DIR}/scripts/if_interface_changed.sh)
 
-foreach(dir unit wire contract scenarios sim service client host redis repo consumer released)
+# The folders mirror those of src. A program takes its tests from several folders, because each
+# further program would compile the same templates again.
+file(GLOB rules CONFIGURE_DEPENDS base/*.cc slots/*.cc view/*.cc events/*.cc health/*.cc
+  membership/*.cc metadata/*.cc controller/*.cc bare_node/*.cc)
+clusterkit_test(unit_test LABEL unit SOURCES ${rules} LINK clusterkit::node Threads::Threads)
+file(GLOB of_node CONFIGURE_DEPENDS node/*.cc)
+clusterkit_test(node_test LABEL unit SOURCES ${of_node} LINK clusterkit::node clusterkit::wire)
+
+foreach(dir adapters sim bare_node/scenarios service client server tools/top repo consumer released)
   add_subdirectory(${dir})
 endforeach()
 if(CLUSTERKIT_BUILD_EXAMPLES)
   add_subdirectory(examples)
   add_subdirectory(kvserver)
-  add_subdirectory(clusterkit_top)
   add_subdirectory(process)
   add_subdirectory(clients)
   add_subdirectory(docs)
@@ -102,7 +109,7 @@ endif()
 # What ThreadSanitizer runs: the tests in which our code has threads, and the programs that they
 # need. RocksDB and libuv are not instrumented, so the preset ignores what happens inside them.
 add_custom_target(with_threads)
-foreach(test contract/contract_test service/server_test service/rocks_store_test client/client_test
+foreach(test adapters/contract_test server/server_test adapters/rocks_store_test client/client_test
              examples/custom_transport_test examples/example_sharded_rocksdb examples/example_backup
              examples/example_sharded_counter examples/example_workers examples/example_watching
              examples/example_lock_service process/process_http process/process_append_log

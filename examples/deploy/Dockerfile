@@ -32,6 +32,7 @@ COPY examples examples
 COPY include include
 COPY proto proto
 COPY src src
+COPY tools tools
 RUN cmake -G Ninja -B build -DCMAKE_BUILD_TYPE=Release -DCLUSTERKIT_UNITY=ON \
     -DCLUSTERKIT_BUILD_TESTS=OFF -DCLUSTERKIT_BUILD_BENCH=OFF
 

@@ -11,5 +11,5 @@ target_link_libraries(postgres_arbiter PUBLIC clusterkit::node PkgConfig::LIBPQ)
 clusterkit_warnings(postgres_arbiter)
 
 add_executable(postgres_worker main.cc)
-target_link_libraries(postgres_worker PRIVATE clusterkit::server clusterkit::tls postgres_arbiter)
+target_link_libraries(postgres_worker PRIVATE clusterkit::group clusterkit::tls postgres_arbiter)
 clusterkit_warnings(postgres_worker)

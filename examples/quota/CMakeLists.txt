@@ -10,6 +10,6 @@ if(NOT TARGET postgres_arbiter OR NOT CLUSTERKIT_HAS_HTTP)
 endif()
 
 add_executable(quota_service http_api.cc main.cc postgres_ledger.cc)
-target_link_libraries(quota_service PRIVATE clusterkit::server clusterkit::tls postgres_arbiter
+target_link_libraries(quota_service PRIVATE clusterkit::group clusterkit::tls postgres_arbiter
   ${CLUSTERKIT_HTTPLIB_TARGET})
 clusterkit_warnings(quota_service)

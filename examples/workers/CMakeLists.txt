@@ -1,5 +1,5 @@
 add_executable(smallest_worker smallest.cc)
-target_link_libraries(smallest_worker PRIVATE clusterkit::server clusterkit::tls)
+target_link_libraries(smallest_worker PRIVATE clusterkit::group clusterkit::tls)
 clusterkit_warnings(smallest_worker)
 
 find_package(SQLite3 QUIET)
@@ -8,5 +8,5 @@ if(NOT SQLite3_FOUND)
   return()
 endif()
 add_executable(workers jobs.cc main.cc)
-target_link_libraries(workers PRIVATE clusterkit::server clusterkit::tls SQLite3::SQLite3)
+target_link_libraries(workers PRIVATE clusterkit::group clusterkit::tls SQLite3::SQLite3)
 clusterkit_warnings(workers)

@@ -3,9 +3,9 @@
 #include <cstddef>
 #include <utility>
 
+#include "adapters/file/nodes_conf.h"
 #include "base/check.h"
 #include "clusterkit/wire/protobuf_codec.h"
-#include "file/nodes_conf.h"
 
 namespace clusterkit::fuzz {
 namespace {

@@ -5,7 +5,7 @@
 
 #include "absl/status/statusor.h"
 #include "clusterkit/message.h"
-#include "clusterkit/persistent_state.h"
+#include "clusterkit/state_store.h"
 
 namespace clusterkit::fuzz {
 

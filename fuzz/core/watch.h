@@ -8,7 +8,7 @@
 
 #include "clusterkit/event.h"
 #include "clusterkit/message.h"
-#include "clusterkit/persistent_state.h"
+#include "clusterkit/state_store.h"
 #include "clusterkit/time.h"
 #include "sim/checkers/checkers.h"
 

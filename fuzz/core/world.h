@@ -18,8 +18,8 @@
 
 #include "absl/functional/function_ref.h"
 #include "absl/status/status.h"
-#include "core/node_core.h"
 #include "core/watch.h"
+#include "node/node_core.h"
 
 namespace clusterkit::fuzz {
 

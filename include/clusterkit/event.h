@@ -14,7 +14,6 @@
 #include "absl/time/time.h"
 #include "clusterkit/cluster_view.h"
 #include "clusterkit/message.h"
-#include "clusterkit/open_slots.h"
 #include "clusterkit/slot_map.h"
 #include "clusterkit/time.h"
 #include "clusterkit/types.h"

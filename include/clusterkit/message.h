@@ -12,12 +12,11 @@
 #include <vector>
 
 #include "absl/time/time.h"
-#include "clusterkit/copy_set.h"
-#include "clusterkit/node_details.h"
-#include "clusterkit/open_slots.h"
-#include "clusterkit/persistent_state.h"
+#include "clusterkit/cluster_view.h"
+#include "clusterkit/options.h"
 #include "clusterkit/slot.h"
 #include "clusterkit/slot_map.h"
+#include "clusterkit/state_store.h"
 #include "clusterkit/types.h"
 
 namespace clusterkit {

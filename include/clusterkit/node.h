@@ -3,9 +3,11 @@
 #ifndef CLUSTERKIT_NODE_H_
 #define CLUSTERKIT_NODE_H_
 
+#include <atomic>
 #include <cstdint>
 #include <functional>
 #include <memory>
+#include <mutex>
 #include <optional>
 #include <span>
 #include <string>
@@ -16,27 +18,56 @@
 #include "absl/functional/function_ref.h"
 #include "absl/status/status.h"
 #include "absl/status/statusor.h"
-#include "clusterkit/bootstrap.h"
 #include "clusterkit/cluster_view.h"
 #include "clusterkit/codec.h"
-#include "clusterkit/dialect.h"
 #include "clusterkit/event.h"
 #include "clusterkit/event_loop.h"
-#include "clusterkit/fault_injection.h"
 #include "clusterkit/group_handle.h"
+#include "clusterkit/group_worker.h"
 #include "clusterkit/metrics.h"
 #include "clusterkit/node_status.h"
 #include "clusterkit/observer.h"
 #include "clusterkit/options.h"
-#include "clusterkit/ownership.h"
 #include "clusterkit/record.h"
 #include "clusterkit/replication_status.h"
 #include "clusterkit/state_store.h"
 #include "clusterkit/trace.h"
 #include "clusterkit/transport.h"
-#include "clusterkit/view_publisher.h"
 
 namespace clusterkit {
+
+// How a view crosses from the loop thread to all others.
+//
+// Hands the latest view from the loop thread to all others.
+class ViewPublisher {
+ public:
+  explicit ViewPublisher(std::shared_ptr<const ClusterView> first);
+  void Publish(std::shared_ptr<const ClusterView> view);  // Loop thread.
+  std::shared_ptr<const ClusterView> Latest() const;      // Any thread.
+  uint64_t version() const { return version_.load(std::memory_order_acquire); }
+
+ private:
+  mutable std::mutex mutex_;
+  std::shared_ptr<const ClusterView> view_;
+  std::atomic<uint64_t> version_;
+};
+
+// A thread's own handle on the latest view: one atomic load when nothing changed. One thread
+// each; must not outlive the publisher it reads from.
+class ViewReader {
+ public:
+  explicit ViewReader(const ViewPublisher* publisher)
+      : publisher_(publisher), view_(publisher->Latest()) {}
+
+  const ClusterView& Get() {
+    if (publisher_->version() != view_->version()) view_ = publisher_->Latest();
+    return *view_;
+  }
+
+ private:
+  const ViewPublisher* publisher_;
+  std::shared_ptr<const ClusterView> view_;
+};
 
 // One member of a cluster. Loop thread only, except where noted. A Node starts
 // no thread, but for the calls to an arbiter, and never logs: it reports by Events. Only a broken
@@ -51,7 +82,6 @@ class Node {
     StateStore* store = nullptr;
     Observer* observer = nullptr;  // May be null.
     TraceSink* trace = nullptr;    // Null: nothing is traced.
-    bool thorough = false;         // For tests: checks all invariants after each step.
   };
 
   // Loads the state, or draws an identity and saves it, then listens on options.bus_listen, or on

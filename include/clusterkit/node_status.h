@@ -3,6 +3,7 @@
 #ifndef CLUSTERKIT_NODE_STATUS_H_
 #define CLUSTERKIT_NODE_STATUS_H_
 
+#include <bitset>
 #include <cstddef>
 #include <cstdint>
 #include <optional>
@@ -10,10 +11,31 @@
 
 #include "absl/time/time.h"
 #include "clusterkit/cluster_view.h"
+#include "clusterkit/message.h"
 #include "clusterkit/replication_status.h"
 #include "clusterkit/types.h"
 
 namespace clusterkit {
+
+// Faults that a host lets happen to its own node, for tests of the cluster around it.
+
+// What arrives and is thrown away, as if it had been lost. Until it is set otherwise; not saved.
+struct FaultInjection {
+  // Indexed by MessageKind. Links are still greeted: only messages are lost.
+  std::bitset<kMessageKinds> drop;
+  // A message that is thrown away takes its link with it.
+  bool close_link_on_drop = false;
+
+  void Drop(MessageKind kind) { drop.set(static_cast<size_t>(kind)); }
+  friend bool operator==(const FaultInjection&, const FaultInjection&) = default;
+};
+
+// Which links with a peer.
+enum class LinksWith : uint8_t {
+  kTo,    // That we dialled.
+  kFrom,  // That it dialled.
+  kAll,
+};
 
 enum class ResetMode : uint8_t {
   kSoft,  // Forget everybody, release slots, become an empty primary.

@@ -5,15 +5,71 @@
 
 #include <cstddef>
 #include <cstdint>
+#include <map>
 #include <optional>
 #include <string>
+#include <vector>
 
 #include "absl/status/status.h"
 #include "absl/time/time.h"
-#include "clusterkit/node_details.h"
 #include "clusterkit/types.h"
 
 namespace clusterkit {
+
+// What people and clients call a node, and what an operator attaches to it.
+//
+// It reaches every node, which shows it in its view. The protocol acts only on the zone.
+
+struct NodeDetails {
+  static constexpr size_t kMaxHostnameBytes = 255;
+  static constexpr size_t kMaxNameBytes = 128;
+  static constexpr size_t kMaxPairs = 32;
+  static constexpr size_t kMaxKeyBytes = 64;
+  static constexpr size_t kMaxValueBytes = 512;
+  static constexpr size_t kMaxMetadataBytes = 4096;  // Of all keys and values.
+  // A key of `metadata`. Nodes with the same value may fail together, as those of a rack or an
+  // availability zone do. A cluster with a record spreads its voters over the zones.
+  static constexpr char kZone[] = "zone";
+
+  // What clients may be redirected to instead of the address. Letters, digits, '-' and '.'.
+  std::string hostname;
+  // For people. Letters, digits, and - _ . / (Redis can read them in a state file).
+  std::string name;
+  // Keys: one byte or more, letters, digits, and - _ . / :
+  // Values: UTF-8 without ASCII control characters.
+  std::map<std::string, std::string> metadata;
+
+  bool Empty() const { return hostname.empty() && name.empty() && metadata.empty(); }
+  // Names the content; zero if and only if it is empty.
+  uint64_t Digest() const;
+  // InvalidArgument naming what is wrong.
+  absl::Status Validate() const;
+  friend bool operator==(const NodeDetails&, const NodeDetails&) = default;
+};
+
+// How a new cluster begins. A node that finds no cluster at its seeds cannot tell a first start
+// from a broken network or lost disks. So a new node only joins. A cluster begins when an operator
+// or an arbiter says so, or if the program has chosen BootstrapMode::kAutomatic.
+
+// In both modes a bootstrap needs the expected number of nodes, and a new node at each address to
+// which the seeds lead. Only the first 64 addresses of a name count, and of them only those of the
+// node's own IP family.
+enum class BootstrapMode : uint8_t {
+  kManual,  // By `clusterkit-ctl ADDRESS bootstrap`, Node::Bootstrap or Group::Bootstrap.
+  // Also as soon as those conditions hold. A cluster whose nodes have all lost their files then
+  // begins again, empty, and nobody is asked.
+  kAutomatic,
+};
+
+// The argument of Node::Bootstrap and Group::Bootstrap.
+struct BootstrapOrder {
+  // How many nodes must take part, up to 1,024. 0 means the number that the node was told to
+  // expect, less one for each seed or address that `without` excludes.
+  int expect = 0;
+  // Seeds, or addresses to which seeds lead, that need not answer. At most 64, with ports of the
+  // same kind as those of the seeds. If a member runs at one of them, there will be two clusters.
+  std::vector<Endpoint> without = {};
+};
 
 struct Options {
   // --- Identity and addresses -------------------------------------------------------------

@@ -18,12 +18,12 @@
 namespace clusterkit {
 
 // What passes between a node and the library's other parts. Hosts have no use for these.
-namespace record {
+namespace metadata {
 struct Hosting;
 struct HostReport;
 struct OwnerReport;
 class SeedPort;
-}  // namespace record
+}  // namespace metadata
 
 // A second cluster to which the same seeds lead. Two groups merge within seconds. Two clusters of a
 // service both have data, and so stay apart until an operator ends one of them.
@@ -50,7 +50,7 @@ struct RecordStatus {
   // The copies that a safe write at this node needs: Options::min_copies, or fewer while
   // Options::min_copies_rises says so.
   int min_copies = 0;
-  std::shared_ptr<const record::Hosting> hosting = nullptr;
+  std::shared_ptr<const metadata::Hosting> hosting = nullptr;
   std::optional<OtherCluster> other_cluster = {};  // That this node has lately heard.
   // How many other groups have merged into this one, and whether the last of them had another
   // configuration, which is lost.

@@ -8,7 +8,7 @@
 #include <vector>
 
 #include "absl/time/time.h"
-#include "clusterkit/copy_set.h"
+#include "clusterkit/cluster_view.h"
 #include "clusterkit/types.h"
 
 namespace clusterkit {

@@ -14,11 +14,11 @@
 #include <utility>
 
 #include "absl/strings/str_cat.h"
+#include "adapters/os/shortage.h"
+#include "adapters/os/standard_files.h"
 #include "base/status_macros.h"
 #include "clusterkit/describe.h"
 #include "clusterkit/time.h"
-#include "os/shortage.h"
-#include "os/standard_files.h"
 
 namespace clusterkit::client {
 namespace {

@@ -16,9 +16,9 @@
 #include "absl/status/status.h"
 #include "absl/status/statusor.h"
 #include "absl/time/time.h"
+#include "base/framed_stream.h"
 #include "clusterkit/secure_channel.h"
 #include "clusterkit/types.h"
-#include "wire/framed_stream.h"
 
 namespace clusterkit::client {
 

@@ -10,7 +10,7 @@
 #include <mutex>
 
 #include "absl/functional/function_ref.h"
-#include "os/thread.h"
+#include "adapters/os/thread.h"
 
 namespace clusterkit {
 

@@ -6,6 +6,7 @@
 #include <atomic>
 #include <chrono>
 #include <condition_variable>
+#include <cstddef>
 #include <cstdint>
 #include <functional>
 #include <mutex>
@@ -15,11 +16,28 @@
 #include "absl/functional/function_ref.h"
 #include "absl/status/status.h"
 #include "absl/time/time.h"
+#include "adapters/os/thread.h"
 #include "clusterkit/service/service.h"
-#include "os/thread.h"
-#include "server/note_file.h"
 
 namespace clusterkit {
+
+// Memory whose content outlasts the process, for Service::CallWatch::Notes().
+//
+// A mapped file that is never synced. It keeps no descriptor.
+class NoteFile {
+ public:
+  NoteFile() = default;
+  NoteFile(const NoteFile&) = delete;
+  NoteFile& operator=(const NoteFile&) = delete;
+  ~NoteFile();
+
+  // Call it once. It creates or extends the file. After an error, words() stays empty.
+  absl::Status Open(const std::string& path, size_t words);
+  std::span<uint64_t> words() const { return words_; }
+
+ private:
+  std::span<uint64_t> words_;
+};
 
 // A thread of its own looks at the loop's thread every 50 ms. If the loop has not ticked for 100 ms
 // and is within a call, the thread runs `on_busy`, and the call does not return meanwhile. So

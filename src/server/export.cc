@@ -9,13 +9,13 @@
 
 #include "absl/strings/str_cat.h"
 #include "absl/time/clock.h"
+#include "adapters/file/files.h"
+#include "adapters/file/nodes_conf.h"
+#include "adapters/os/private_files.h"
 #include "base/guarded.h"
 #include "base/status_macros.h"
 #include "clusterkit/file/backup.h"
 #include "clusterkit/file/file_state_store.h"
-#include "file/files.h"
-#include "file/nodes_conf.h"
-#include "os/private_files.h"
 #include "service/migration/former_layout.h"
 
 namespace clusterkit {

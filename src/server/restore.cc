@@ -6,10 +6,11 @@
 #include <utility>
 
 #include "absl/strings/str_cat.h"
+#include "adapters/file/files.h"
+#include "admin/log/sink.h"
 #include "base/status_macros.h"
 #include "clusterkit/file/backup.h"
-#include "file/files.h"
-#include "server/log/server_log.h"
+#include "process/core/settings.h"
 
 namespace clusterkit {
 namespace {
@@ -38,10 +39,6 @@ absl::Status NoteRestore(const ServerOptions& options) {
 }
 
 }  // namespace
-
-std::string StatePathOf(const ServerOptions& options) {
-  return absl::StrCat(options.directory, "/nodes-", options.port, ".conf");
-}
 
 absl::StatusOr<ServerOptions> WithRestore(ServerOptions options, bool has_data) {
   std::error_code absent;

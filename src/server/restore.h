@@ -10,8 +10,6 @@
 
 namespace clusterkit {
 
-std::string StatePathOf(const ServerOptions& options);
-
 // Returns `options` with the backup as their initial data. A new node checks all of the backup
 // first, and changes nothing if that fails. Otherwise it notes in its directory that it has a
 // backup, so that it waits if it is restarted without. `has_data`: its state machine has stored

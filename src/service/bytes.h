@@ -14,7 +14,7 @@
 
 #include "clusterkit/slot.h"
 #include "clusterkit/types.h"
-#include "service/copy/record.h"
+#include "service/storage/record.h"
 
 namespace clusterkit {
 

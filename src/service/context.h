@@ -17,14 +17,14 @@
 #include "clusterkit/node.h"
 #include "clusterkit/random.h"
 #include "clusterkit/service/service.h"
-#include "engine/health/lag_scores.h"
-#include "engine/health/running_clock.h"
-#include "node/grants/grant_desk.h"
+#include "group/grant_dispatcher.h"
+#include "health/lag_scores.h"
+#include "health/running_clock.h"
 #include "service/agreed_clock.h"
-#include "service/copy/disk_room.h"
-#include "service/copy/harmful_calls.h"
 #include "service/replication/shard_control.h"
-#include "service/turn.h"
+#include "service/storage/disk_room.h"
+#include "service/storage/harmful_calls.h"
+#include "service/time_slice.h"
 
 namespace clusterkit {
 
@@ -74,7 +74,7 @@ class ServiceContext {
   static absl::Duration LongestCall(const Options& node) {
     return std::max(node.node_timeout, absl::Seconds(5));
   }
-  Turn NewTurn() const { return Turn(&ports_.now); }
+  TimeSlice NewTimeSlice() const { return TimeSlice(&ports_.now); }
   uint64_t Draw() { return rng_.Next() | 1; }
 
   // A read would do better with a lease.
@@ -93,7 +93,7 @@ class ServiceContext {
     Instant disk_hung = Instant::InfinitePast();  // See ProgressWatch.
     std::optional<health::LagScores> lags;        // From Service::Start on.
     std::atomic<int64_t> held_at_ms = INT64_MIN;  // When a long call last ended.
-    std::optional<GrantDesk> grants;              // From the construction of the Service on.
+    std::optional<GrantDispatcher> grants;        // From the construction of the Service on.
     const decltype(ServiceOptions::on_committed)* on_committed = nullptr;  // Outlives all shards.
     HarmfulCalls harmful;
   };

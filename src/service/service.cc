@@ -12,16 +12,16 @@
 #include "absl/status/status.h"
 #include "absl/status/statusor.h"
 #include "absl/strings/str_cat.h"
+#include "adapters/os/origin.h"
+#include "base/disk_space.h"
 #include "base/guarded.h"
 #include "base/status_macros.h"
-#include "engine/health/thresholds.h"
-#include "model/disk_space.h"
-#include "node/bootstrap/seed_joining.h"
-#include "os/origin.h"
+#include "health/thresholds.h"
+#include "node/runtime/seed_joining.h"
 #include "service/context.h"
-#include "service/hosted/hosted_shards.h"
 #include "service/migration/former_layout.h"
 #include "service/requests/read_policy.h"
+#include "service/shards/hosted_shards.h"
 
 namespace clusterkit {
 
@@ -66,9 +66,9 @@ class Service::Impl {
 
   const os::Origin origin_;
   ServiceContext context_;
-  GrantDesk& grants_ = context_.process().grants.emplace(
+  GrantDispatcher& grants_ = context_.process().grants.emplace(
       context_.options().grants,
-      GrantDesk::Ports{context_.ports().now,
+      GrantDispatcher::Ports{context_.ports().now,
                        [this](const absl::Status& notice) { context_.Say(notice); }},
       std::make_shared<TokenTable>());
   ServiceReport::Requests read_counts_, write_counts_;
@@ -97,7 +97,7 @@ absl::Status Service::Impl::Start(Node* node, const Endpoint& listen) {
       data.id != 0 || !data.status.ok()) {
     Options options = node->options();
     // The others must not take a node that cannot open its backup for one that has none.
-    options.details.metadata[record::kInitialDataKey] =
+    options.details.metadata[metadata::kInitialDataKey] =
         data.id != 0 ? absl::StrCat(data.id) : "unknown";
     CLUSTERKIT_RETURN_IF_ERROR(node->Reconfigure(options));
   }

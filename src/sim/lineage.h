@@ -9,7 +9,7 @@
 #include <string_view>
 #include <vector>
 
-#include "clusterkit/copy_set.h"
+#include "clusterkit/cluster_view.h"
 #include "clusterkit/types.h"
 
 namespace clusterkit::sim {

@@ -4,6 +4,7 @@
 
 #include "absl/strings/str_cat.h"
 #include "base/check.h"
+#include "node/runtime/internals.h"
 
 namespace clusterkit::sim {
 
@@ -69,12 +70,13 @@ absl::Status Machine::Start() {
       process_->dialect != nullptr ? process_->dialect.get() : world_->codec.get();
   absl::StatusOr<std::unique_ptr<Node>> node = Node::Start(
       options_, {&process_->loop, process_->transport.get(), dialect, &disk_, process_.get(),
-                 world_->Traces() ? process_.get() : nullptr, world_->thorough});
+                 world_->Traces() ? process_.get() : nullptr});
   if (!node.ok()) {
     Crash(false, false);
     return node.status();
   }
   process_->node = *std::move(node);
+  if (world_->thorough) NodeInternals::CheckThoroughly(*process_->node);
   if (process_->host == nullptr) process_->node->ReportDataPresent(true);  // There is none to lose.
   return absl::OkStatus();
 }

@@ -196,7 +196,7 @@ class Network final : public Scheduler::Target {
   static bool HoldIfPaused(NetTransport& process, Action action, ConnId id);
   int64_t DelayNs(HostId from, HostId to);
 
-  // Dialling: network_dial.cc.
+  // Dialling.
   void Dial(NetTransport& from, LinkId link, const Endpoint& to);
   void TrySyn(ConnId id, Connection& c);
   void RetrySyn(ConnId id, Connection& c);

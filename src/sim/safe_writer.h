@@ -9,7 +9,6 @@
 #include <optional>
 
 #include "clusterkit/cluster_view.h"
-#include "clusterkit/copy_set.h"
 #include "clusterkit/replication_status.h"
 #include "clusterkit/types.h"
 

@@ -3,10 +3,10 @@
 #include <algorithm>
 #include <utility>
 
+#include "adapters/wire/client_codec.h"
 #include "base/check.h"
 #include "base/status_macros.h"
 #include "sim/addresses.h"
-#include "wire/client_codec.h"
 
 namespace clusterkit::sim {
 

@@ -15,7 +15,7 @@
 #include "clusterkit/client_core.h"
 #include "clusterkit/sim/cluster.h"
 #include "clusterkit/transport.h"
-#include "server_core/framed_port.h"
+#include "process/core/framed_port.h"
 
 namespace clusterkit::sim {
 

@@ -7,7 +7,7 @@
 #include <string>
 
 #include "clusterkit/service/state_machine.h"
-#include "clusterkit/sim/checker.h"
+#include "clusterkit/sim/workload.h"
 #include "sim/history.h"
 
 namespace clusterkit::sim {

@@ -11,9 +11,9 @@
 #include <vector>
 
 #include "absl/strings/match.h"
+#include "adapters/wire/client_codec.h"
 #include "clusterkit/random.h"
 #include "support/catch.h"
-#include "wire/client_codec.h"
 
 namespace clusterkit::client {
 namespace {

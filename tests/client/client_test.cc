@@ -23,12 +23,12 @@
 
 #include "absl/strings/match.h"
 #include "absl/strings/numbers.h"
+#include "adapters/uv/raw_socket.h"
 #include "client/pki.h"
 #include "clusterkit/server/server_thread.h"
-#include "contract/raw_socket.h"
-#include "contract/temp_dir.h"
 #include "service/text_machine.h"
 #include "support/catch.h"
+#include "support/temp_dir.h"
 
 namespace clusterkit {
 namespace {

@@ -9,10 +9,10 @@
 #include <utility>
 
 #include "absl/strings/match.h"
+#include "adapters/uv/raw_socket.h"
 #include "client/connection.h"
 #include "client/pki.h"
-#include "contract/raw_socket.h"
-#include "server/line_clients.h"
+#include "process/line_clients.h"
 #include "support/catch.h"
 
 namespace clusterkit {

@@ -17,13 +17,13 @@
 #include "absl/cleanup/cleanup.h"
 #include "absl/strings/match.h"
 #include "absl/strings/str_cat.h"
+#include "adapters/uv/raw_socket.h"
 #include "client/pki.h"
 #include "clusterkit/client/client.h"
 #include "clusterkit/server/group.h"
-#include "contract/raw_socket.h"
-#include "contract/temp_dir.h"
-#include "server/handler_thread.h"
+#include "process/handler_thread.h"
 #include "support/catch.h"
+#include "support/temp_dir.h"
 
 namespace clusterkit {
 namespace {

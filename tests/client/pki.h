@@ -8,9 +8,9 @@
 #include <string>
 
 #include "clusterkit/tls/tls.h"
-#include "contract/temp_dir.h"
 #include "support/catch.h"
 #include "support/certificates.h"
+#include "support/temp_dir.h"
 
 namespace clusterkit {
 

@@ -40,7 +40,7 @@ class Module(unittest.TestCase):
             self.assertEqual(getattr(wire, kind), int(number))
 
     def test_the_golden_frames_are_read_byte_by_byte_and_the_golden_keys_hashed(self):
-        golden = ROOT / "tests/wire/client_golden"
+        golden = ROOT / "tests/adapters/wire/client_golden"
 
         def bytes_of(path):
             return bytes.fromhex("".join(re.findall(r"^# hex: (.*)", path.read_text(), re.M)))

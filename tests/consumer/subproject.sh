@@ -19,7 +19,7 @@ fi
 copy_parts
 archive=$work/clusterkit.tar.gz
 step "archive" tar -C "$root" -czf "$archive" --transform 's,^,clusterkit/,' \
-  CMakeLists.txt LICENSE cmake include proto src
+  CMakeLists.txt LICENSE cmake include proto src tools
 
 use() {  # use <how> <source>
   step "configure: $1" configure parts "$work/build" \

@@ -30,23 +30,22 @@ class Fact(NamedTuple):
 
 
 def facts(root: pathlib.Path) -> List[Fact]:
-    server = (root / "include/clusterkit/server/server.h").read_text()
-    service = (root / "include/clusterkit/service/service.h").read_text()
-    placement = (root / "include/clusterkit/service/placement_options.h").read_text()
+    server = (root / "include/clusterkit/server/options.h").read_text()
+    service = (root / "include/clusterkit/service/options.h").read_text()
     return [
-        Fact("scenario", "tests/scenarios/CMakeLists.txt",
-             sorted(file.stem for file in (root / "tests/scenarios").glob("*.txt")
+        Fact("scenario", "tests/bare_node/scenarios/CMakeLists.txt",
+             sorted(file.stem for file in (root / "tests/bare_node/scenarios").glob("*.txt")
                     if file.name != "CMakeLists.txt")),
-        Fact("pair of the state file", "src/file/nodes_conf_text.h",
+        Fact("pair of the state file", "src/adapters/file/nodes_conf_text.h",
              re.findall(r'string_view k\w+ = "([\w-]+)"',
-                        (root / "src/file/nodes_conf_text.h").read_text())),
+                        (root / "src/adapters/file/nodes_conf_text.h").read_text())),
         Fact("option", "docs/options.md",
              _members((root / "include/clusterkit/options.h").read_text(), "Options")),
         Fact("option of a server", "docs/options.md",
              _members(server, "ServerOptions") + _members(service, "ServiceOptions")
-             + _members(placement, "PlacementOptions")),
+             + _members(service, "PlacementOptions")),
         Fact("flag of a server", "docs/options.md",
-             _found(r'\{"(--[a-z-]+)",', root, "src/server/flags.cc")),
+             _found(r'\{"(--[a-z-]+)",', root, "src/process/flags.cc")),
         Fact("event", "docs/events.md",
              _alternatives((root / "include/clusterkit/event.h").read_text(), "Event")),
         Fact("fault", "docs/internals/testing.md",
@@ -56,8 +55,8 @@ def facts(root: pathlib.Path) -> List[Fact]:
                     "src/sim/checkers/*.h")),
         Fact("fuzz target", "docs/internals/testing.md",
              _found(r"(?m)^ *clusterkit_fuzzer\((\w+)", root, "fuzz/CMakeLists.txt")),
-        Fact("class of an engine", "docs/internals/architecture.md",
-             _found(r"(?m)^class (\w+)[^;\n]*\{", root, "src/engine/**/*.h")),
+        Fact("folder", "docs/internals/architecture.md",
+             sorted({file.parent.name for file in root.glob("src/**/*.h")})),
         Fact("model", "verification/README.md",
              sorted(file.stem for file in (root / "verification").glob("*.pml"))),
     ]
@@ -78,8 +77,8 @@ def faults(root: pathlib.Path) -> Iterator[str]:
         yield f"{TROUBLESHOOTING}: the finding '{phrase}' is missing"
     for name in _unexplained_fields((root / BUS).read_text()):
         yield f"{BUS}: {name} has no comment"
-    for name in _unexplained_engines(root):
-        yield f"src/engine: no file of {name} begins with a comment"
+    for name in _unexplained_classes(root):
+        yield f"src: {name}.h does not begin with a comment"
 
 
 def count(root: pathlib.Path) -> int:
@@ -102,7 +101,7 @@ def _finding_phrases(root: pathlib.Path) -> List[str]:
     phrases: Set[str] = set()
     for file in root.glob("src/**/*.cc"):
         source = file.read_text()
-        if '"ops/findings.h"' not in source:
+        if '"admin/overview/findings.h"' not in source:
             continue
         for call in re.finditer(r"\bfindings_?\.Add(Recovery)?\(", source):
             text = _arguments(source[call.end():])[0 if call[1] else 1]
@@ -161,12 +160,10 @@ def _unexplained_fields(proto: str) -> List[str]:
     return found
 
 
-def _unexplained_engines(root: pathlib.Path) -> List[str]:
-    """Engines of which neither a header, private or public, nor the source names the subject."""
-    sources = [file for file in (root / "src/engine").rglob("*") if file.suffix in (".h", ".cc")]
-    explained = {file.stem for file in [*sources, *root.glob("include/clusterkit/*.h")]
-                 if file.read_text().startswith("//")}
-    return sorted({file.stem for file in sources} - explained)
+def _unexplained_classes(root: pathlib.Path) -> List[str]:
+    """The private headers that do not begin by naming their subject."""
+    return sorted(file.stem for file in root.glob("src/**/*.h")
+                  if not file.read_text().startswith("//"))
 
 
 def _members(header: str, name: str) -> List[str]:

@@ -134,10 +134,9 @@ FACTS = [
          "message B {\n  // bytes no = 9;\n  bool above = 2;\n  bool beside = 3;  // Why.\n"
          "  repeated C.D many = 1 [packed = true];\n  enum E {\n    ZERO = 0;\n  }\n}\n"),
      ["B", "many"]),
-    ("engines",
-     facts._unexplained_engines(tree({
-         "src/engine/x/a.h": "// A.", "src/engine/x/a.cc": "", "src/engine/b.cc": "",
-         "include/clusterkit/b.h": "// B.", "src/engine/x/c.cc": ""})),
+    ("classes",
+     facts._unexplained_classes(tree({
+         "src/x/a.h": "// A.", "src/x/a.cc": "", "src/b.cc": "", "src/x/y/c.h": ""})),
      ["c"]),
     ("members",
      facts._members("struct Options {\n  // int no;\n  std::string a;\n  Endpoint b, c;\n"
@@ -152,7 +151,7 @@ FACTS = [
      ["x", "y"]),
     ("named", sorted(facts._named("| `a`, `b-c` | d `e::f` |")), ["a", "b-c", "e", "f"]),
     ("findings",
-     facts._finding_phrases(tree({"src/ops/a.cc": """#include "ops/findings.h"
+     facts._finding_phrases(tree({"src/admin/overview/a.cc": """#include "admin/overview/findings.h"
          constexpr char kText[] = "no voter; none at all";
          findings_.AddRecovery(kText, "a remedy is no finding");
          findings.Add(kDown, StrCat(Count(n, "slot is"), " lost, (for good)"), "nor is this one");

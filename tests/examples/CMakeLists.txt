@@ -21,7 +21,8 @@ endforeach()
 
 # What operators use: clusterkit-ctl, HTTP, and the files for deployment.
 if(TARGET clusterkit-ctl)
-  clusterkit_test(assessment_test LABEL unit SOURCES assessment_test.cc LINK clusterkit_ops)
+  clusterkit_test(assessment_test LABEL unit SOURCES ../admin/assessment_test.cc
+    LINK clusterkit_overview)
   set(for_operators access bootstrap ctl)
   if(CLUSTERKIT_HAS_HTTP)
     list(APPEND for_operators group_operation watching deploy deployed workers)

@@ -8,9 +8,9 @@
 #include <string>
 #include <vector>
 
-#include "contract/event_loop_contract.h"
-#include "contract/raw_socket.h"
-#include "contract/transport_contract.h"
+#include "adapters/event_loop_contract.h"
+#include "adapters/transport_contract.h"
+#include "adapters/uv/raw_socket.h"
 #include "custom_transport/epoll_loop.h"
 #include "custom_transport/epoll_transport.h"
 #include "support/catch.h"

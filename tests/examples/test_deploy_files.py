@@ -159,7 +159,7 @@ class Alerts(FilesTest):
         rules = (DEPLOY / "service_alerts.yml").read_text()
         job, = documents("service_prometheus.yml")[0]["scrape_configs"]
         self.assertEqual(set(re.findall(r'job="(\w+)"', rules)), {job["job_name"]})
-        exporter = (DEPLOY.parents[1] / "src/server/status_metrics.cc").read_text()
+        exporter = (DEPLOY.parents[1] / "src/process/status_metrics.cc").read_text()
         self.assertLessEqual(set(re.findall(r"clusterkit_\w+", rules)),
                              set(re.findall(r'"(clusterkit_\w+)"', exporter)))
 

@@ -12,7 +12,7 @@
 #include <string>
 #include <thread>
 
-#include "contract/raw_socket.h"
+#include "adapters/uv/raw_socket.h"
 #include "kvserver/commands/command_context.h"
 #include "kvserver/server/log.h"
 #include "support/catch.h"

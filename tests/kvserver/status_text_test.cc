@@ -4,8 +4,8 @@
 #include <string>
 #include <utility>
 
-#include "clusterkit/http/metrics_page.h"
-#include "http/status_json.h"
+#include "admin/http/status_json.h"
+#include "clusterkit/http/endpoint.h"
 #include "kvserver/http/status_text.h"
 #include "node_ids.h"
 #include "support/catch.h"

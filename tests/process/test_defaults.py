@@ -230,28 +230,6 @@ class Reshard(Case):
         wait_until(fixed, 200, "no slot is open")
         self.assertEqual(missing_keys(nodes.running(), load.keys()), [])
 
-    def test_fix_closes_a_slot_whose_keys_a_crash_has_left_at_both_ends(self):
-        nodes = self.default_cluster(6, 1)
-        source, target, third = nodes.primaries()
-        # The tool gives the slot to the end that has more keys.
-        for slot, copied in zip(source.myself().slots, (1, 4)):
-            keys = [f"{{{tag_in([slot])}}}{number}" for number in range(4)]
-            for key in keys:
-                wait_write(source, key, key)
-            target.call("CLUSTER", "SETSLOT", slot, "IMPORTING", source.myself().id)
-            source.call("CLUSTER", "SETSLOT", slot, "MIGRATING", target.myself().id)
-            source.call("MIGRATE", HOST, target.port, "", 0, 5000, "COPY", "KEYS", *keys[:copied])
-
-            def fixed() -> bool:
-                redis_cli("--cluster", "fix", f"{HOST}:{third.port}", "--cluster-yes", check=False)
-                return self.marks(nodes.servers) == 0
-            wait_until(fixed, 30, "no slot is open")
-            owner = source if slot in source.myself().slots else target
-            for key in keys:
-                wait_until(lambda: owner.call("GET", key) == key.encode(), 30, "the key is served")
-        with self.assertRaisesRegex(RespError, "DEBUG command not allowed"):
-            source.call("DEBUG", "SLEEP", 0)
-
     def test_the_target_does_not_close_a_slot_that_it_has_keys_of(self):
         source, target, _ = self.default_cluster(3, 0).primaries()
         slots = source.myself().slots

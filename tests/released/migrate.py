@@ -22,7 +22,7 @@ def migrate(programs: Path, folder: Path, ports: Sequence[int]) -> None:
 
 
 def digest_of_data(backup: Path) -> str:
-    """Of each slot's number and data. src/file/backup_format.h has the format."""
+    """Of each slot's number and data. src/adapters/file/backup_format.h has the format."""
     words = (backup / "backup.index").read_text().split()
     data = (backup / "backup.data").read_bytes()
     digest, at = hashlib.sha256(), 0

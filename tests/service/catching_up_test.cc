@@ -276,7 +276,7 @@ TEST_CASE("Snapshots and clearing stop when their turn is over") {
   leader.Lead(1);
   leader.Write(16383, "last");
   Connect(replica, leader);
-  leader.feed->Feed(Turn(&clock));
+  leader.feed->Feed(TimeSlice(&clock));
   CHECK(leader.machine.copied <= 20);
   CHECK(leader.feed->HasWork());
 
@@ -284,14 +284,14 @@ TEST_CASE("Snapshots and clearing stop when their turn is over") {
   for (const CopySender::Outgoing& out : leader.feed->Take()) {
     REQUIRE(replica.intake->Queue(*out.message, 0).ok());
   }
-  REQUIRE(replica.intake->Work(Turn(&clock)).ok());
+  REQUIRE(replica.intake->Work(TimeSlice(&clock)).ok());
   CHECK(replica.machine.restored <= 20);
   CHECK(replica.intake->HasWork());
 
-  leader.copy.Clear(TestShard(2), 5, Turn(&clock));
+  leader.copy.Clear(TestShard(2), 5, TimeSlice(&clock));
   CHECK(leader.machine.restored <= 21);
   CHECK(leader.copy.snapshot().clearing());
-  leader.copy.GoOnClearing(Turn());
+  leader.copy.GoOnClearing(TimeSlice());
   CHECK(leader.machine.texts.empty());
 }
 
@@ -353,12 +353,12 @@ TEST_CASE("A replica whose disk is behind takes no more, and a flood ends its li
   };
   REQUIRE(send(size_t{17} << 20).ok());
   REQUIRE(send(1).ok());
-  REQUIRE(replica.intake->Work(Turn()).ok());
+  REQUIRE(replica.intake->Work(TimeSlice()).ok());
   CHECK(replica.end() == offset - 1);
   CHECK_FALSE(replica.intake->HasWork());
   CHECK(replica.intake->Confirmation().offset == offset - 2);
   Sync(replica.copy);
-  REQUIRE(replica.intake->Work(Turn()).ok());
+  REQUIRE(replica.intake->Work(TimeSlice()).ok());
   CHECK(replica.end() == offset);
   for (int i = 0; i < 1024; ++i) REQUIRE(send(1).ok());
   CHECK(absl::IsResourceExhausted(send(1)));

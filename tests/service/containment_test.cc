@@ -42,7 +42,7 @@ TEST_CASE("a burst that waits for a new leader throws no copy out of sync") {
     return !leader.empty();
   };
   REQUIRE(nodes.cluster.AdvanceUntil(takes_over, Seconds(5)));
-  const auto copies = [&] { return nodes.RowOf(kSlot).in_sync.members; };
+  const auto copies = [&] { return nodes.ShardOf(kSlot).in_sync.members; };
   const std::vector<CopyId> before = copies();
   int done = 0;
   for (int left = 20; left > 0; --left) {
@@ -161,7 +161,7 @@ TEST_CASE("a node that a call holds is not replaced, unless the call takes too l
 TEST_CASE("a write that holds the leader, and then its followers, replaces nobody") {
   MoodyNodes nodes;
   const Name leader = nodes.Leader();
-  const record::Row before = nodes.RowOf(kSlot);
+  const metadata::ShardDescriptor before = nodes.ShardOf(kSlot);
   const auto hold = [&](bool followers) {
     std::vector<Name> names = nodes.Running();
     std::erase_if(names, [&](const Name& name) { return (name != leader) != followers; });
@@ -180,8 +180,8 @@ TEST_CASE("a write that holds the leader, and then its followers, replaces nobod
   nodes.cluster.Advance(Seconds(3));
   for (const Name& name : followers) nodes.cluster.Resume(name);
   nodes.cluster.Advance(Seconds(3));
-  CHECK(nodes.RowOf(kSlot).term == before.term);
-  CHECK(nodes.RowOf(kSlot).in_sync.members == before.in_sync.members);
+  CHECK(nodes.ShardOf(kSlot).term == before.term);
+  CHECK(nodes.ShardOf(kSlot).in_sync.members == before.in_sync.members);
   REQUIRE(end);
   CHECK(end->text == "ok");
 }
@@ -311,7 +311,7 @@ TEST_CASE("a node that only follows notices that all clocks were set back") {
 TEST_CASE("founders with full disks give each shard all its copies") {
   MoodyNodes nodes(
       [](auto& setup) { setup.prepare = [](sim::Site& site) { site.faults.disk_full = true; }; });
-  CHECK(nodes.RowOf(kSlot).in_sync.members.size() == 3);
+  CHECK(nodes.ShardOf(kSlot).in_sync.members.size() == 3);
 }
 
 TEST_CASE("writes are refused while too few copies have space, and reads go on") {

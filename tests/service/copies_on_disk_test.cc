@@ -104,9 +104,9 @@ TEST_CASE("A leader on disk counts itself for what is synced") {
   DiskCopy leader(1);
   leader.Lead(1);
   leader.Write(1, "a");
-  CHECK(leader.copy.disk().kept() == 0);
+  CHECK(leader.copy.disk().durable_offset() == 0);
   Sync(leader.copy);
-  CHECK(leader.copy.disk().kept() == 2);
+  CHECK(leader.copy.disk().durable_offset() == 2);
   leader.Restart();
   CHECK(leader.copy.log().end() == Position{Epoch{1}, 2});
 }
@@ -116,9 +116,9 @@ TEST_CASE("What a copy finds after a restart counts only when it is synced") {
   copy.Lead(1);
   copy.Write(1, "a");
   copy.Restart();
-  CHECK(copy.copy.disk().kept() == 0);
+  CHECK(copy.copy.disk().durable_offset() == 0);
   Sync(copy.copy);
-  CHECK(copy.copy.disk().kept() == 2);
+  CHECK(copy.copy.disk().durable_offset() == 2);
 }
 
 TEST_CASE("Replicas that have data are replaced one after the other") {
@@ -177,7 +177,7 @@ TEST_CASE("A sync counts for what was there when it began, and the next one wait
   CHECK_FALSE(leader.copy.disk().BeginSync());
   CHECK_FALSE(leader.copy.disk().MustSync());
   leader.copy.disk().EndSync(wait());
-  CHECK(leader.copy.disk().kept() == 2);
+  CHECK(leader.copy.disk().durable_offset() == 2);
   CHECK(leader.copy.disk().MustSync());
   CHECK(leader.copy.disk().BeginSync());
 }
@@ -194,9 +194,9 @@ TEST_CASE("A sync of data that was replaced meanwhile counts for nothing") {
   Talk(leader, replica);
   REQUIRE(replica.copy.whole());
   replica.copy.disk().EndSync(wait());
-  CHECK(replica.copy.disk().kept() == 0);
+  CHECK(replica.copy.disk().durable_offset() == 0);
   Sync(replica.copy);
-  CHECK(replica.copy.disk().kept() == replica.end());
+  CHECK(replica.copy.disk().durable_offset() == replica.end());
 }
 
 TEST_CASE("The beginning of a term that nobody else knows costs no copy") {

@@ -309,7 +309,7 @@ TEST_CASE("A state machine that fails takes nothing more, and confirms nothing m
   CHECK(replica.copy.health() == replica.broken);
   leader.machine.broken = true;
   CHECK_FALSE(leader.copy.Execute(SlotId{1}, "b").ok());
-  leader.copy.machine().Remember(
+  leader.copy.machine().LatchError(
       absl::ResourceExhaustedError("a follower has executed that record"));
   leader.machine.broken = false;
   CHECK_FALSE(leader.copy.Execute(SlotId{1}, "c").ok());

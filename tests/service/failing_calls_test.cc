@@ -6,8 +6,8 @@
 #include <utility>
 #include <vector>
 
-#include "service/copy/harmful_calls.h"
 #include "service/moody_nodes.h"
+#include "service/storage/harmful_calls.h"
 
 namespace clusterkit::deployment_test {
 namespace {

@@ -2,7 +2,7 @@
 
 #include <string>
 
-#include "service/copy/bookmark.h"
+#include "service/storage/bookmark.h"
 #include "service/test_copies.h"
 #include "support/catch.h"
 

@@ -3,7 +3,7 @@
 #include <string>
 #include <vector>
 
-#include "service/replication/restart_check.h"
+#include "service/replication/primary_role.h"
 #include "service/test_copies.h"
 #include "support/catch.h"
 

@@ -8,7 +8,7 @@
 #include <utility>
 #include <vector>
 
-#include "engine/hosted/hosting.h"
+#include "metadata/hosting.h"
 #include "service/deployed.h"
 #include "sim/servers/operator.h"
 

@@ -9,10 +9,10 @@
 
 #include "absl/strings/match.h"
 #include "clusterkit/service/report.h"
-#include "engine/hosted/hosting.h"
-#include "engine/hosted/settled_loads.h"
+#include "controller/placement/placement_driver.h"
+#include "metadata/hosting.h"
 #include "service/grey_nodes.h"
-#include "service/hosted/leadership_transfer.h"
+#include "service/shards/hosted_shard.h"
 #include "support/sanitized.h"
 
 namespace clusterkit::deployment_test {
@@ -63,8 +63,10 @@ TEST_CASE("the commit that sets a node aside also names the successors of its pr
   for (const Name& name : nodes.Running()) nodes.SetSync(name, name == slow ? 300 : 30);
   REQUIRE(
       nodes.cluster.AdvanceUntil([&] { return content()->IsOnProbation(id); }, absl::Seconds(10)));
-  const auto is_handed_over = [](const record::Row& row) { return !row.successor.IsZero(); };
-  CHECK(std::ranges::count_if(content()->rows, is_handed_over) == 2);
+  const auto is_handed_over = [](const metadata::ShardDescriptor& shard) {
+    return !shard.successor.IsZero();
+  };
+  CHECK(std::ranges::count_if(content()->shards, is_handed_over) == 2);
 }
 
 TEST_CASE("a node stays ready while its copies are behind for a moment, but not after a restart") {
@@ -83,14 +85,14 @@ TEST_CASE("a node stays ready while its copies are behind for a moment, but not 
 TEST_CASE("a handover ends at once when its successor falls silent") {
   const Options options;
   Rng rng(1);
-  record::Row row;
-  row.successor = NodeId::Random(rng);
+  metadata::ShardDescriptor shard;
+  shard.successor = NodeId::Random(rng);
   ReplicationStatus status;
   status.progress.offset = 2;
-  status.confirmed = {{{row.successor, 1}, row.term, 1}};
+  status.confirmed = {{{shard.successor, 1}, shard.term, 1}};
   LeadershipTransfer transfer(options);
   for (const bool silent : {false, false, true}) {
-    transfer.Advance({row, status, /*may_begin=*/true, silent, Instant()});
+    transfer.Advance({shard, status, /*may_begin=*/true, silent, Instant()});
     status.obeys_pause = transfer.pause();
     CHECK(transfer.failed() == silent);
   }
@@ -267,7 +269,7 @@ TEST_CASE("a load that rises at all shards alike moves no primary") {
 }
 
 TEST_CASE("loads count when they have stopped changing, or else after half a minute") {
-  record::SettledLoads loads;
+  metadata::SettledLoads loads;
   const auto settled = [&](int second, uint64_t load) {
     std::vector<placement::Shard> shards(1);
     shards[0].load = load;

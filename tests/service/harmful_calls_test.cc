@@ -1,6 +1,6 @@
 // Which deaths of processes make a call fatal, and for how long.
 
-#include "service/copy/harmful_calls.h"
+#include "service/storage/harmful_calls.h"
 
 #include <algorithm>
 #include <cstdint>

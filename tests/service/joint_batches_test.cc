@@ -7,9 +7,9 @@
 #include <vector>
 
 #include "absl/strings/str_cat.h"
+#include "adapters/wire/allocation_meter.h"
 #include "service/deployed.h"
 #include "support/catch.h"
-#include "wire/allocation_meter.h"
 
 namespace clusterkit::deployment_test {
 namespace {

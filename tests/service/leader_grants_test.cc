@@ -20,8 +20,8 @@ TEST_CASE("The tokens of committed writes do not shrink when a grant ends betwee
   ports.now = [] { return At({}); };
   ServiceContext context(options, ports);
   context.process().on_committed = &options.on_committed;
-  GrantDesk& desk = context.process().grants.emplace(
-      options.grants, GrantDesk::Ports{ports.now, nullptr}, std::make_shared<TokenTable>());
+  GrantDispatcher& dispatcher = context.process().grants.emplace(
+      options.grants, GrantDispatcher::Ports{ports.now, nullptr}, std::make_shared<TokenTable>());
   const SlotLedger ledger;
   LeaderGrants grants(context, ledger);
 
@@ -34,7 +34,7 @@ TEST_CASE("The tokens of committed writes do not shrink when a grant ends betwee
     assigned.token = token;
     ++assigned.version;
     grants.Advance(assigned);
-    desk.Deliver();
+    dispatcher.Deliver();
   };
   assign(/*owns=*/true, 5);
   for (const uint64_t offset : {1, 2}) grants.OnWritten(offset, slot, "write", "");
@@ -43,7 +43,7 @@ TEST_CASE("The tokens of committed writes do not shrink when a grant ends betwee
   grants.OnCommit(1);
   assign(/*owns=*/false, 9);
   grants.OnCommit(2);
-  desk.Deliver();
+  dispatcher.Deliver();
   CHECK(tokens == std::vector<uint64_t>{9, 9});
 }
 

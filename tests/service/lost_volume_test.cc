@@ -3,14 +3,14 @@
 #include <algorithm>
 #include <optional>
 
-#include "ops/assessment.h"
+#include "admin/overview/assessment.h"
 #include "service/grey_nodes.h"
 
 namespace clusterkit::deployment_test {
 namespace {
 
 int Survives(GreyNodes& nodes, const Name& name) {
-  return ops::Assess(nodes.person.At(name).Glance().value()).survives;
+  return admin::Assess(nodes.person.At(name).Glance().value()).survives;
 }
 
 TEST_CASE("a lost node's successor gets its copies soon, and is not ready without them") {

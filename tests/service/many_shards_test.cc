@@ -7,8 +7,8 @@
 #include <utility>
 #include <vector>
 
-#include "engine/hosted/hosting.h"
-#include "engine/hosted/reports.h"
+#include "controller/failover/replica_reports.h"
+#include "metadata/hosting.h"
 #include "service/deployed.h"
 #include "support/catch.h"
 
@@ -97,13 +97,13 @@ TEST_CASE("a copy that has moved is evicted only after its primary has left it o
   int evicted = 0;
   for (const Instant end = fleet.cluster.now() + Seconds(20); evicted < 2;) {
     REQUIRE(fleet.cluster.now() < end);
-    const record::VersionPtr before = newest();
+    const metadata::VersionPtr before = newest();
     fleet.cluster.Advance(absl::Microseconds(200));
-    const record::VersionPtr after = newest();
-    for (const record::Member& member : before->content->hosted) {
-      if (after->content->IsHosted(member.seat.node)) continue;
+    const metadata::VersionPtr after = newest();
+    for (const metadata::Member& member : before->content->hosted) {
+      if (after->content->IsHosted(member.id.node)) continue;
       ++evicted;
-      CHECK_FALSE(after->content->Find(member.shard)->in_sync.AdmitsCopyAt(member.seat.node));
+      CHECK_FALSE(after->content->Find(member.shard)->in_sync.AdmitsCopyAt(member.id.node));
     }
   }
 }
@@ -132,9 +132,9 @@ TEST_CASE("a rolling restart moves only primaries, and no write has an unknown o
     // The process ends before Service::shards() catches up with its node.
     const auto leads_nothing = [&] {
       const auto view = fleet.View(name);
-      const auto shards = record::ShardsToPlace(
+      const auto shards = metadata::ShardsToPlace(
           *view->record()->hosting->version->content,
-          [](const NodeId& /*host*/) -> const record::Report* { return nullptr; });
+          [](const NodeId& /*host*/) -> const metadata::Report* { return nullptr; });
       CHECK(std::ranges::count(shards, view->self().id, &placement::Shard::primary) == 0);
     };
     const Instant began = fleet.cluster.now();

@@ -7,10 +7,10 @@
 #include <string>
 #include <vector>
 
-#include "engine/record/note.h"
-#include "service/copy/bookmark.h"
-#include "service/copy/copy_disk.h"
-#include "service/copy/slot_ledger.h"
+#include "metadata/control_message.h"
+#include "service/storage/bookmark.h"
+#include "service/storage/copy_disk.h"
+#include "service/storage/slot_ledger.h"
 #include "support/catch.h"
 #include "support/view_builder.h"
 
@@ -44,22 +44,22 @@ struct StoppedCluster {
   }
 
   std::string Metadata(uint8_t self) const {
-    auto content = std::make_shared<record::Content>();
+    auto content = std::make_shared<metadata::Content>();
     content->epoch = Epoch{1};
-    std::vector<record::Seat> seats;
+    std::vector<metadata::MemberId> ids;
     for (const uint8_t node : {1, 2, 3, 4}) {
-      seats.push_back({TestNode(node), record::kFoundingLife});
-      content->members.Insert({seats.back(), TestShard(ShardOf(node)), {"h", 1}, {"h", node}});
+      ids.push_back({TestNode(node), metadata::kInitialStorageId});
+      content->members.Insert({ids.back(), TestShard(ShardOf(node)), {"h", 1}, {"h", node}});
     }
     for (const uint8_t shard : {1, 2}) {
-      content->rows.Insert({TestShard(shard), TestNode(2 * shard - 1), Epoch{1}, Epoch{1},
-                            SlotsOf(shard), SetOf(shard)});
+      content->shards.Insert({TestShard(shard), TestNode(2 * shard - 1), Epoch{1}, Epoch{1},
+                              SlotsOf(shard), SetOf(shard)});
     }
-    record::Saved saved;
-    saved.consensus = record::Consensus::Join(
-        seats[self - 1], std::make_shared<record::Version>(7, record::Stamp{1, 1},
-                                                           record::VoterList(seats), content));
-    return record::Encode(saved);
+    metadata::Saved saved;
+    saved.raft = metadata::Raft::Join(
+        ids[self - 1], std::make_shared<metadata::Version>(7, metadata::Stamp{1, 1},
+                                                           metadata::VoterList(ids), content));
+    return metadata::Encode(saved);
   }
 
   NodeExport ExportOf(uint8_t self) const {

@@ -17,7 +17,7 @@
 #include "absl/strings/numbers.h"
 #include "absl/strings/str_cat.h"
 #include "clusterkit/service/report.h"
-#include "engine/hosted/hosting.h"
+#include "metadata/hosting.h"
 #include "service/deployed.h"
 #include "support/catch.h"
 
@@ -127,7 +127,7 @@ struct MoodyNodes : Deployed {
     REQUIRE(absl::SimpleAtoi(Ask(true, "time").text, &seconds));
     return absl::FromUnixSeconds(seconds) - WallClock();
   }
-  record::Row RowOf(SlotId slot) {
+  metadata::ShardDescriptor ShardOf(SlotId slot) {
     const Name at = Running().back();
     return *View(at)->record()->hosting->version->content->Find(ShardOf(slot, at).placed.id);
   }

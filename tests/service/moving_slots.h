@@ -14,9 +14,9 @@
 #include <variant>
 #include <vector>
 
-#include "service/copy/shard_copy.h"
-#include "service/copy/slot_ledger.h"
-#include "service/moves/slot_moves.h"
+#include "service/splits/slot_moves.h"
+#include "service/storage/shard_copy.h"
+#include "service/storage/slot_ledger.h"
 #include "service/text_machine.h"
 #include "support/catch.h"
 #include "support/view_builder.h"
@@ -96,7 +96,7 @@ struct MovingSlots {
       const bool lives = node.health != Health::kFail;
       assigned.relatives.push_back({node.shard, view->slots().SlotsOf(node.id), node.id,
                                     node.client, node.health, lives, lives ? online : 0});
-      record::Export& exported = assigned.exports.emplace_back(node.shard);
+      metadata::Export& exported = assigned.exports.emplace_back(node.shard);
       assigned.slots.ForEach([&](SlotId slot) {
         const std::optional<SlotLedger::Entry> entry = ledger.Find(slot);
         if (exports && entry && entry->peer == node.shard) exported.slots.Add(slot);

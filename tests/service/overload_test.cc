@@ -9,7 +9,7 @@
 #include <utility>
 #include <vector>
 
-#include "engine/hosted/hosting.h"
+#include "metadata/hosting.h"
 #include "service/grey_nodes.h"
 
 namespace clusterkit::deployment_test {
@@ -47,8 +47,9 @@ struct FloodedNodes : GreyNodes {
   // The term of each shard, and the version of its in-sync set.
   std::vector<std::pair<uint64_t, uint64_t>> Versions() {
     std::vector<std::pair<uint64_t, uint64_t>> all;
-    for (const record::Row& row : View("n0")->record()->hosting->version->content->rows)
-      all.emplace_back(row.term.value, row.in_sync.version);
+    for (const metadata::ShardDescriptor& descriptor :
+         View("n0")->record()->hosting->version->content->shards)
+      all.emplace_back(descriptor.term.value, descriptor.in_sync.version);
     return all;
   }
 

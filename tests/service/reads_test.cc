@@ -10,8 +10,8 @@
 
 #include "absl/strings/match.h"
 #include "absl/strings/numbers.h"
+#include "adapters/wire/allocation_meter.h"
 #include "service/readers.h"
-#include "wire/allocation_meter.h"
 
 namespace clusterkit::deployment_test {
 namespace {

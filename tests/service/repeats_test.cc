@@ -6,9 +6,9 @@
 #include <vector>
 
 #include "clusterkit/random.h"
-#include "service/copy/bookmark.h"
-#include "service/copy/request_table.h"
 #include "service/moving_slots.h"
+#include "service/storage/bookmark.h"
+#include "service/storage/request_table.h"
 #include "service/test_copies.h"
 
 namespace clusterkit {

@@ -4,7 +4,7 @@
 #include <string>
 #include <vector>
 
-#include "ops/assessment.h"
+#include "admin/overview/assessment.h"
 #include "service/grey_nodes.h"
 
 namespace clusterkit::deployment_test {
@@ -28,7 +28,7 @@ TEST_CASE("a restarted copy waits for another in-sync copy, or for a recovery") 
   CHECK_FALSE(nodes.TakesWrites(absl::Seconds(20)));
   CHECK(nodes.CheckHistories() == kFine);
   CHECK(nodes.Said("or run clusterkit-ctl recover"));
-  const ops::Assessment assessment = ops::Assess(nodes.person.At(restored).Glance().value());
+  const admin::Assessment assessment = admin::Assess(nodes.person.At(restored).Glance().value());
   CHECK(std::ranges::any_of(assessment.findings, [](const auto& finding) {
     return finding.text.contains("to vouch for a restarted one");
   }));

@@ -12,10 +12,10 @@
 
 #include "clusterkit/node.h"
 #include "clusterkit/options.h"
-#include "service/copy/shard_copy.h"
+#include "node/fake_ports.h"
+#include "service/storage/shard_copy.h"
 #include "service/text_machine.h"
 #include "support/catch.h"
-#include "unit/fake_ports.h"
 
 namespace clusterkit {
 namespace {

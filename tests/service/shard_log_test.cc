@@ -1,6 +1,6 @@
 // The log in blocks, beside a plain list of records.
 
-#include "service/copy/shard_log.h"
+#include "service/storage/shard_log.h"
 
 #include <algorithm>
 #include <deque>

@@ -1,6 +1,6 @@
 // What a peer can make the shared links of a process hold.
 
-#include "service/hosted/shared_links.h"
+#include "service/shards/shared_links.h"
 
 #include <deque>
 #include <memory>

@@ -7,9 +7,9 @@
 #include <optional>
 #include <string>
 
-#include "service/copy/shard_copy.h"
 #include "service/replication/copy_receiver.h"
 #include "service/replication/copy_sender.h"
+#include "service/storage/shard_copy.h"
 #include "service/text_machine.h"
 #include "support/catch.h"
 #include "support/view_builder.h"
@@ -77,7 +77,7 @@ inline CopyMessage OverTheWire(const CopyMessage& message) {
 inline absl::Status Take(TestCopy& replica, CopyMessage message) {
   const absl::Status queued = replica.intake->Queue(std::move(message), 0);
   REQUIRE(queued.ok());
-  const absl::Status taken = replica.intake->Work(Turn());
+  const absl::Status taken = replica.intake->Work(TimeSlice());
   replica.copy.CheckInvariants();
   return taken;
 }

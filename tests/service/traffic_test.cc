@@ -4,7 +4,7 @@
 
 #include <cstdint>
 
-#include "engine/health/overload.h"
+#include "health/lag_scores.h"
 #include "support/catch.h"
 
 namespace clusterkit {

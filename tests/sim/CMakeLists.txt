@@ -5,9 +5,9 @@ target_link_libraries(sim_support PUBLIC clusterkit::sim absl::str_format)
 clusterkit_warnings(sim_support)
 
 clusterkit_test(sim_unit_test LABEL unit
-  SOURCES scheduler_test.cc network_test.cc disk_test.cc checkers_test.cc copies_checkers_test.cc
-          history_test.cc machine_on_disk_test.cc safe_writes_kept_test.cc script_test.cc
-          bulletin_checker_test.cc sleeps_test.cc
+  SOURCES bulletin_checker_test.cc checkers_test.cc copies_checkers_test.cc disk_test.cc
+    history_test.cc machine_on_disk_test.cc network_test.cc safe_writes_kept_test.cc
+    scheduler_test.cc script_test.cc sleeps_test.cc
   LINK sim_support clusterkit::sim)
 
 clusterkit_test(sim_contract_test LABEL contract
@@ -15,10 +15,9 @@ clusterkit_test(sim_contract_test LABEL contract
   LINK contract_suites clusterkit::sim)
 
 clusterkit_test(sim_test LABEL sim
-  SOURCES cluster_test.cc handover_test.cc campaign_test.cc mass_failure_test.cc
-          excuses_test.cc observability_test.cc pods_test.cc record_test.cc sparse_test.cc
-          servers_test.cc slot_steps_test.cc visits_test.cc voter_swap_test.cc
-          failover_warning_test.cc switch_test.cc
+  SOURCES campaign_test.cc cluster_test.cc excuses_test.cc failover_warning_test.cc handover_test.cc
+    mass_failure_test.cc metadata_test.cc observability_test.cc pods_test.cc servers_test.cc
+    slot_steps_test.cc sparse_test.cc switch_test.cc visits_test.cc voter_swap_test.cc
   LINK sim_support clusterkit::sim)
 
 clusterkit_test(sim_group_test LABEL sim

@@ -15,10 +15,10 @@ TEST_CASE("FailNeedsMajority takes a bulletin only for a FAIL that its sender st
   FailNeedsMajority checker;
   const NodeId observer = TestNode(9), voter = TestNode(1), subject = TestNode(5);
   const auto hear = [&](const char* note, double at) {
-    checker.OnNoteHeard(observer, voter, note, absl::Seconds(2), Second(at));
+    checker.OnMessageHeard(observer, voter, note, absl::Seconds(2), Second(at));
   };
   const auto tell = [&](const char* note, double at) {
-    checker.OnNoteSent(voter, note, Second(at));
+    checker.OnMessageSent(voter, note, Second(at));
     hear(note, at);
   };
   const auto objects = [&] {
@@ -52,21 +52,21 @@ TEST_CASE("FailNeedsMajority takes a bulletin only for a FAIL that its sender st
   }
   SECTION("the note was long under way") {
     checker.OnHeld(voter, subject, Second(1));
-    checker.OnNoteSent(voter, "a", Second(2));
+    checker.OnMessageSent(voter, "a", Second(2));
     checker.OnCleared(voter, subject, Second(3), Second(3));
     hear("a", 60);
     CHECK_FALSE(objects());
   }
   SECTION("the voter's event comes while the note is under way") {
     const double decided = GENERATE(1.0, 3.0);
-    checker.OnNoteSent(voter, "a", Second(2));
+    checker.OnMessageSent(voter, "a", Second(2));
     checker.OnHeld(voter, subject, Second(decided));
     hear("a", 4);
     CHECK(objects() == (decided > 2));
   }
   SECTION("the voter gets a second proof while the note is under way") {
     const double decided = GENERATE(2.0, 2.5);
-    checker.OnNoteSent(voter, "a", Second(2));
+    checker.OnMessageSent(voter, "a", Second(2));
     checker.OnHeld(voter, subject, Second(decided));
     checker.OnHeld(voter, subject, Second(3));
     hear("a", 4);
@@ -75,7 +75,7 @@ TEST_CASE("FailNeedsMajority takes a bulletin only for a FAIL that its sender st
   SECTION("the note was sent between two failures") {
     checker.OnHeld(voter, subject, Second(1));
     checker.OnCleared(voter, subject, Second(2), Second(2));
-    checker.OnNoteSent(voter, "a", Second(3));
+    checker.OnMessageSent(voter, "a", Second(3));
     checker.OnHeld(voter, subject, Second(4));
     hear("a", 5);
     CHECK(objects());

@@ -2,9 +2,9 @@
 
 #include <memory>
 
-#include "contract/event_loop_contract.h"
-#include "contract/state_store_contract.h"
-#include "contract/transport_contract.h"
+#include "adapters/event_loop_contract.h"
+#include "adapters/state_store_contract.h"
+#include "adapters/transport_contract.h"
 #include "sim/disk.h"
 #include "sim/loop.h"
 #include "sim/network.h"

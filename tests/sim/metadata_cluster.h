@@ -12,7 +12,7 @@
 
 #include "clusterkit/record.h"
 #include "clusterkit/sim/cluster.h"
-#include "engine/record/note.h"
+#include "metadata/control_message.h"
 #include "sim/data_plane.h"
 #include "support/catch.h"
 
@@ -68,10 +68,11 @@ struct MetadataCluster {
     // The disk changes its identity at every other call, and keeps it at the last call below.
     const uint64_t before = cluster.DiskIdentityOf(name);
     while (cluster.DiskIdentityOf(name) == before) cluster.SetDisk(name, state);
-    std::optional<record::Saved> saved = state ? record::DecodeSaved(state->record) : std::nullopt;
+    std::optional<metadata::Saved> saved =
+        state ? metadata::DecodeSaved(state->record) : std::nullopt;
     if (copied || !state || !saved) return;
     saved->store = cluster.DiskIdentityOf(name);
-    state->record = record::Encode(*saved);
+    state->record = metadata::Encode(*saved);
     cluster.SetDisk(name, state);
   }
 

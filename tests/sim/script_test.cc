@@ -2,7 +2,7 @@
 
 #include <string>
 
-#include "clusterkit/sim/fault_script.h"
+#include "clusterkit/sim/campaign.h"
 #include "support/catch.h"
 
 namespace clusterkit::sim {

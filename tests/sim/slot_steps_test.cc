@@ -3,7 +3,7 @@
 #include <vector>
 
 #include "clusterkit/sim/cluster.h"
-#include "core/heartbeats.h"
+#include "membership/heartbeats.h"
 #include "support/catch.h"
 
 namespace clusterkit::sim {

@@ -12,8 +12,8 @@
 #include <vector>
 
 #include "clusterkit/sim/cluster.h"
-#include "core/record/metadata_replication.h"
-#include "engine/record/note.h"
+#include "metadata/control_message.h"
+#include "metadata/replication.h"
 #include "sim/data_plane.h"
 #include "sim/zones.h"
 #include "support/catch.h"
@@ -118,9 +118,9 @@ struct Fixture {
     cluster.AddFrameSink([count](const Cluster::TracedFrame& traced) {
       const auto* message = std::get_if<Message>(traced.frame);
       const auto* heartbeat = message ? std::get_if<Heartbeat>(&message->body) : nullptr;
-      const auto note = heartbeat ? record::DecodeNote(heartbeat->record) : std::nullopt;
-      if (note && note->consensus && (note->consensus->commit || note->consensus->proposal))
-        ++*count;
+      const auto control =
+          heartbeat ? metadata::DecodeControlMessage(heartbeat->record) : std::nullopt;
+      if (control && control->raft && (control->raft->commit || control->raft->proposal)) ++*count;
       return true;
     });
     return count;
@@ -333,9 +333,9 @@ TEST_CASE("a node that has forgotten the base of a difference says at once what 
     return f.Within(limit, [&] { return f.VersionAt(at) == f.VersionAt(mate); });
   };
   f.cluster.SetFaults(controller, at, {.stalled = true});
-  for (size_t i = 0; i <= record::MetadataReplication::kKeptIfSparse; ++i) {
+  for (size_t i = 0; i <= metadata::MetadataReplication::kKeptIfSparse; ++i) {
     commit();
-    f.cluster.ResetLinks(at, mate);  // The first notes on a new link bring the commit.
+    f.cluster.ResetLinks(at, mate);  // The first messages on a new link bring the commit.
     REQUIRE(catches_up(moment));
   }
   commit();
@@ -446,7 +446,7 @@ TEST_CASE("commits travel as differences, but for a node that is too far behind"
   const std::shared_ptr<int> whole = f.CountWholeVersions();
   const uint64_t held = f.View(away)->record()->version;
   f.cluster.Pause(away);
-  const size_t behind = record::MetadataReplication::kKeptByVoter - GENERATE(1, 0);
+  const size_t behind = metadata::MetadataReplication::kKeptByVoter - GENERATE(1, 0);
   f.Wait(absl::Seconds(5));
   while (f.View(busy)->record()->version < held + behind) f.Commit(busy, 1);
   // What was sent to the paused node is lost with its process.
@@ -456,7 +456,7 @@ TEST_CASE("commits travel as differences, but for a node that is too far behind"
   REQUIRE(f.cluster.AdvanceUntil([&] { return f.View(away)->record()->version >= held + behind; },
                                  absl::Seconds(10)));
   f.cluster.Advance(absl::Seconds(5));
-  CHECK(*whole == (behind < record::MetadataReplication::kKeptByVoter ? 0 : 1));
+  CHECK(*whole == (behind < metadata::MetadataReplication::kKeptByVoter ? 0 : 1));
 }
 
 TEST_CASE("a lost zone is replaced, and its return causes no storm of dials") {

@@ -12,14 +12,15 @@
 
 #include "clusterkit/sim/cluster.h"
 #include "clusterkit/wire/protobuf_codec.h"
-#include "engine/record/note.h"
+#include "metadata/control_message.h"
 #include "sim/data_plane.h"
 #include "support/catch.h"
 
 namespace clusterkit::sim {
 namespace {
 
-// The notes of the nodes in `older` lack Note::knows_swaps, as those of release 0.3 do.
+// The messages of the nodes in `older` lack ControlMessage::knows_swaps, as those of release 0.3
+// do.
 class CodecOfTwoReleases final : public Codec {
  public:
   explicit CodecOfTwoReleases(const std::set<NodeId>& older) : older_(older) {}
@@ -29,9 +30,10 @@ class CodecOfTwoReleases final : public Codec {
     auto* message = std::get_if<Message>(&sent);
     auto* heartbeat = message != nullptr ? std::get_if<Heartbeat>(&message->body) : nullptr;
     if (heartbeat != nullptr && older_.contains(message->header.sender)) {
-      if (std::optional<record::Note> note = record::DecodeNote(heartbeat->record)) {
-        note->knows_swaps = false;
-        heartbeat->record = record::Encode(*note);
+      if (std::optional<metadata::ControlMessage> control =
+              metadata::DecodeControlMessage(heartbeat->record)) {
+        control->knows_swaps = false;
+        heartbeat->record = metadata::Encode(*control);
       }
     }
     return codec_.Encode(sent);
@@ -57,9 +59,9 @@ struct Fixture {
   Fixture() {
     cluster.SetDialects([this](Transport&) { return std::make_unique<CodecOfTwoReleases>(older); });
     cluster.AddSaveSink([this](Instant, const Name& name, const PersistentState& state) {
-      const std::optional<record::Saved> saved = record::DecodeSaved(state.record);
-      if (!saved || !saved->consensus) return;
-      const record::VoterList& voters = saved->consensus->accepted->voters;
+      const std::optional<metadata::Saved> saved = metadata::DecodeSaved(state.record);
+      if (!saved || !saved->raft) return;
+      const metadata::VoterList& voters = saved->raft->accepted->voters;
       if (voters.swap) saved_a_swap.insert(name);
       four_without_swap = four_without_swap || (!voters.swap && voters.size() == 4);
       shortest = std::min(shortest, voters.size());

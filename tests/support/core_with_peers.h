@@ -15,8 +15,8 @@
 
 #include "absl/functional/function_ref.h"
 #include "clusterkit/voter_sets.h"
-#include "core/handshake.h"
-#include "core/node_core.h"
+#include "membership/handshake.h"
+#include "node/node_core.h"
 #include "support/view_builder.h"
 
 namespace clusterkit {

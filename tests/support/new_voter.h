@@ -6,7 +6,7 @@
 #include <cstdint>
 #include <optional>
 
-#include "engine/gossip/voter_admission.h"
+#include "bare_node/gossip/voter_admission.h"
 #include "support/view_builder.h"
 
 namespace clusterkit {

@@ -5,7 +5,7 @@
 
 #include <cstdint>
 
-#include "clusterkit/open_slots.h"
+#include "clusterkit/cluster_view.h"
 #include "clusterkit/slot.h"
 #include "support/view_builder.h"
 

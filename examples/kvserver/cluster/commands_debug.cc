@@ -2,7 +2,7 @@
 
 #include <string>
 
-#include "clusterkit/fault_injection.h"
+#include "clusterkit/node_status.h"
 #include "kvserver/cluster/command_util.h"
 #include "kvserver/cluster/commands.h"
 #include "kvserver/data/text.h"

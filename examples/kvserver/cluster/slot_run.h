@@ -5,7 +5,7 @@
 
 #include <cstdint>
 
-#include "clusterkit/open_slots.h"
+#include "clusterkit/cluster_view.h"
 #include "clusterkit/slot.h"
 #include "clusterkit/time.h"
 #include "clusterkit/types.h"

@@ -10,7 +10,7 @@
 #include <string_view>
 
 #include "clusterkit/secure_channel.h"
-#include "clusterkit/uv/lookup.h"
+#include "clusterkit/uv/uv.h"
 #include "kvserver/server/loop_handles.h"
 
 namespace kv {

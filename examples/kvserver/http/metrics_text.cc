@@ -2,7 +2,7 @@
 
 #include <string>
 
-#include "clusterkit/http/metrics_page.h"
+#include "clusterkit/http/endpoint.h"
 #include "kvserver/http/status_text.h"
 
 namespace kv {

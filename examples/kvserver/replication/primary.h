@@ -8,7 +8,7 @@
 #include <string_view>
 #include <vector>
 
-#include "clusterkit/copy_set.h"
+#include "clusterkit/cluster_view.h"
 #include "kvserver/commands/command.h"
 #include "kvserver/data/rdb_encoder.h"
 #include "kvserver/replication/backlog.h"

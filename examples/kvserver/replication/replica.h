@@ -12,7 +12,7 @@
 
 #include "clusterkit/secure_channel.h"
 #include "clusterkit/types.h"
-#include "clusterkit/uv/lookup.h"
+#include "clusterkit/uv/uv.h"
 #include "kvserver/data/keyspace.h"
 #include "kvserver/data/rdb_decoder.h"
 #include "kvserver/replication/state.h"

@@ -9,7 +9,6 @@
 
 #include "absl/status/status.h"
 #include "clusterkit/cluster_view.h"
-#include "clusterkit/copy_set.h"
 #include "clusterkit/replication_status.h"
 #include "kvserver/replication/primary.h"
 #include "kvserver/replication/state.h"

@@ -12,7 +12,7 @@
 
 #include "absl/status/status.h"
 #include "absl/types/span.h"
-#include "clusterkit/copy_set.h"
+#include "clusterkit/cluster_view.h"
 #include "clusterkit/types.h"
 
 namespace kv {

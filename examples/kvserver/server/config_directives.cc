@@ -9,7 +9,7 @@
 
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_join.h"
-#include "clusterkit/node_details.h"
+#include "clusterkit/options.h"
 #include "kvserver/data/text.h"
 #include "kvserver/server/config.h"
 

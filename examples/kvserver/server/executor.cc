@@ -38,10 +38,7 @@ std::string UnknownSubcommandText(const CommandSpec& container, std::string_view
   return text.append("'. Try ").append(ToUpper(container.name)).append(" HELP.");
 }
 
-bool MayDebug(const Config& config, const Client& client, Args args) {
-  // `redis-cli --cluster fix` needs this for keys that a crash has left at both ends of a move.
-  // It changes nothing, and tells less than GET.
-  if (args.size() > 2 && EqualsIgnoreCase(args[1], "digest-value")) return true;
+bool MayDebug(const Config& config, const Client& client) {
   if (config.enable_debug_command == "yes") return true;
   const std::string& from = client.address;
   return config.enable_debug_command == "local" &&
@@ -134,7 +131,7 @@ const CommandSpec* Executor::Find(Args args, std::string* refusal) const {
 
 GateVerdict Executor::Judge(Client& client, const Request& request, std::string* refusal) {
   const CommandSpec& spec = *request.spec;
-  if ((spec.flags & kDebugging) != 0 && !MayDebug(parts_.config, client, request.args)) {
+  if ((spec.flags & kDebugging) != 0 && !MayDebug(parts_.config, client)) {
     *refusal =
         "ERR DEBUG command not allowed. If the enable-debug-command option is set to \"local\", "
         "you can run it from a local connection, otherwise you need to set this option in the "

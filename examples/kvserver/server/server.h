@@ -14,7 +14,7 @@
 
 #include "absl/functional/any_invocable.h"
 #include "absl/status/status.h"
-#include "clusterkit/uv/handshakes.h"
+#include "clusterkit/uv/uv.h"
 #include "kvserver/commands/command.h"
 #include "kvserver/data/keyspace.h"
 #include "kvserver/server/busy_poll.h"

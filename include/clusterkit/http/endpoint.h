@@ -6,20 +6,63 @@
 #ifndef CLUSTERKIT_HTTP_ENDPOINT_H_
 #define CLUSTERKIT_HTTP_ENDPOINT_H_
 
+#include <cstddef>
 #include <cstdint>
+#include <deque>
 #include <functional>
+#include <map>
 #include <memory>
+#include <mutex>
 #include <optional>
 #include <string>
+#include <string_view>
+#include <utility>
+#include <vector>
 
 #include "absl/status/status.h"
 #include "absl/status/statusor.h"
 #include "clusterkit/cluster_view.h"
-#include "clusterkit/http/event_ring.h"
+#include "clusterkit/event.h"
 #include "clusterkit/metrics.h"
 #include "clusterkit/node_status.h"
+#include "clusterkit/record.h"
 
 namespace clusterkit::http {
+
+// The latest events of the cluster, for readers in any thread.
+class EventRing {
+ public:
+  static constexpr size_t kCapacity = 2000;
+
+  struct Entry {
+    uint64_t number = 0, cause = 0;
+    int64_t time_ms = 0;  // Wall clock.
+    std::string_view kind;
+    std::string text;
+    std::vector<NodeId> nodes;  // That it is about, the foremost first.
+  };
+  // Numbers of the oldest and the newest that are here; zeros: none.
+  struct Range {
+    uint64_t first = 0, last = 0;
+  };
+
+  // Events come in the order of their numbers.
+  void Add(const StampedEvent& stamped, int64_t time_ms);
+  // A RecordEvent has no number of its own. It takes the next one, and later events and their
+  // causes are renumbered to make room.
+  void Add(const RecordEvent& event, int64_t time_ms);
+  Range range() const;
+  // Those with numbers above, oldest first.
+  std::vector<Entry> After(uint64_t number, size_t at_most) const;
+
+ private:
+  void Keep(Entry entry);
+
+  mutable std::mutex mutex_;
+  std::deque<Entry> entries_;
+  std::map<uint64_t, uint64_t> renumbered_;  // From the node's numbers to ours, since they differ.
+  uint64_t inserted_ = 0, first_shifted_ = UINT64_MAX;
+};
 
 // What /status.json shows, as copied at one moment.
 struct Report {
@@ -65,6 +108,32 @@ class Endpoint {
                                                          const std::string& our_name,
                                                          const Site& site);
   virtual ~Endpoint() = default;  // Waits for the requests under way.
+};
+
+// Metrics in Prometheus's text format, version 0.0.4.
+//
+// Names and help texts are the program's own, and are written as they are. Values of labels may be
+// any UTF-8, and are escaped. One thread at a time.
+class MetricsPage {
+ public:
+  using Labels = std::vector<std::pair<std::string_view, std::string>>;
+
+  // Once for each name, before its samples. The same name again has no effect.
+  void Name(std::string name, std::string_view help, NamedMetric::Type type);
+  // A value that is not finite is written as 0.
+  void Sample(const Labels& labels, double value);
+  void Times(const Labels& labels, const Histogram& histogram);
+  // A name with its only sample.
+  void Single(std::string name, std::string_view help, NamedMetric::Type type, double value);
+  // All of ListMetrics, with the prefix clusterkit_.
+  void Add(const Metrics& metrics);
+
+  std::string Take() { return std::move(text_); }
+
+ private:
+  void Write(std::string_view suffix, const Labels& labels, double value);
+
+  std::string text_, name_;
 };
 
 }  // namespace clusterkit::http

@@ -10,7 +10,7 @@
 #include <vector>
 
 #include "absl/status/status.h"
-#include "clusterkit/dialect.h"
+#include "clusterkit/codec.h"
 #include "clusterkit/options.h"
 #include "clusterkit/time.h"
 #include "clusterkit/transport.h"

@@ -15,7 +15,7 @@
 //   }
 //   return (*group)->Wait();
 //
-// Link clusterkit::server. docs/groups.md is the manual. A program that brings its own event loop,
+// Link clusterkit::group. docs/groups.md is the manual. A program that brings its own event loop,
 // sockets or files uses Node::JoinGroup instead.
 
 #ifndef CLUSTERKIT_SERVER_GROUP_H_
@@ -35,11 +35,9 @@
 #include "absl/status/statusor.h"
 #include "absl/time/time.h"
 #include "clusterkit/arbiter.h"
-#include "clusterkit/grant.h"
 #include "clusterkit/group_handle.h"
 #include "clusterkit/group_worker.h"
-#include "clusterkit/ownership.h"
-#include "clusterkit/server/server.h"
+#include "clusterkit/server/options.h"
 
 namespace clusterkit {
 

@@ -67,14 +67,8 @@ class ServerThread {
   absl::Status Call(Task task);
 
  private:
-  friend class Group;
   class Impl;
-  using Make = std::function<absl::StatusOr<std::unique_ptr<Server>>(const ServerOptions&)>;
-  // Unlike Start(), this obeys ServerOptions::handle_signals.
-  static absl::StatusOr<std::unique_ptr<ServerThread>> Launch(const ServerOptions& options,
-                                                              const Make& make, const Setup& setup);
   explicit ServerThread(std::shared_ptr<Impl> impl);
-  void Finish();  // Stops the server, if nobody has, and waits for it.
   const std::shared_ptr<Impl> impl_;
 };
 

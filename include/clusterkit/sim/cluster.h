@@ -17,13 +17,13 @@
 
 #include "absl/status/status.h"
 #include "absl/time/time.h"
-#include "clusterkit/dialect.h"
+#include "clusterkit/codec.h"
 #include "clusterkit/event.h"
 #include "clusterkit/message.h"
 #include "clusterkit/node.h"
 #include "clusterkit/observer.h"
 #include "clusterkit/options.h"
-#include "clusterkit/persistent_state.h"
+#include "clusterkit/state_store.h"
 #include "clusterkit/time.h"
 #include "clusterkit/transport.h"
 

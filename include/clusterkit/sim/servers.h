@@ -20,7 +20,6 @@
 #include "clusterkit/random.h"
 #include "clusterkit/service/service.h"
 #include "clusterkit/sim/campaign.h"
-#include "clusterkit/sim/fault_script.h"
 #include "clusterkit/slot.h"
 
 namespace clusterkit::sim {

@@ -3,9 +3,11 @@
 #ifndef CLUSTERKIT_UV_UV_H_
 #define CLUSTERKIT_UV_UV_H_
 
+#include <sys/socket.h>
 #include <uv.h>
 
 #include <cstddef>
+#include <cstdint>
 #include <functional>
 #include <memory>
 #include <string>
@@ -19,6 +21,7 @@
 #include "clusterkit/options.h"
 #include "clusterkit/secure_channel.h"
 #include "clusterkit/transport.h"
+#include "clusterkit/types.h"
 
 namespace clusterkit::uv {
 
@@ -146,6 +149,87 @@ class LoopThread {
   class Impl;
   explicit LoopThread(std::unique_ptr<Impl> impl);
   std::unique_ptr<Impl> impl_;
+};
+
+// Resolves a host name without holding up anything else.
+//
+// uv_getaddrinfo() runs in libuv's thread pool, two lookups at a time, and a loop cannot end while
+// one waits for the name server. Here each name has a thread of its own for as long as the system's
+// resolver takes. That thread belongs to no loop, and a process may exit while it waits.
+//
+// One question to the resolver. Create and destroy it on the thread of its loop. Lookups of one
+// name that overlap in time share one query, in the whole process.
+class Lookup {
+ public:
+  // Names that are resolved at a time. Further names wait their turn.
+  static constexpr size_t kMaxNames = 256;
+
+  // At least one IPv4 or IPv6 address, with the port, in the resolver's order. InvalidArgument: the
+  // host cannot be a name. Unavailable: the name has no address, or the resolver failed.
+  using Answer = absl::StatusOr<std::vector<sockaddr_storage>>;
+  using Done = absl::AnyInvocable<void(Answer) &&>;
+
+  // `done` is called once, from `loop` and never from here, and may destroy this Lookup. There is
+  // no timeout but that of the system's resolver.
+  Lookup(uv_loop_t* loop, const std::string& host, uint16_t port, Done done);
+  // Cancels without waiting. The loop needs one more turn before it can be closed.
+  ~Lookup();
+
+  Lookup(const Lookup&) = delete;
+  Lookup& operator=(const Lookup&) = delete;
+
+ private:
+  struct Impl;
+  Impl* impl_;  // Outlives this until libuv has closed its handle.
+};
+
+// Streams on which both ends still prove who they are: for servers with sockets and a protocol of
+// their own. uv::Transport has this inside.
+//
+//   uv::Handshakes handshakes(loop, absl::Seconds(5), 256);
+//   handshakes.Accept(socket, security->Accept(), [](uv::Handshakes::Outcome peer) { ... });
+//
+// A step of a handshake takes up to a millisecond of processor time. One is done in each turn of
+// the loop, so that whatever else the loop serves waits for one step at most, however many knock.
+//
+// Loop thread only. After the destruction run the uv_loop_t once more, as for Loop.
+class Handshakes {
+ public:
+  struct Outcome {
+    // Null: the handshake failed. Otherwise the socket is the receiver's to close and to delete.
+    uv_tcp_t* socket = nullptr;
+    std::unique_ptr<SecureChannel> channel;  // Ready.
+    // What the peer has said already. What follows, or that nothing does, Receive() tells.
+    std::string plain;
+    // Of a failure. kUntrusted: one end does not trust the other; kTimeout: the peer took too long;
+    // others: the connection has ended.
+    LinkDownCause cause = LinkDownCause::kLocal;
+    absl::Status error;
+  };
+  using Done = absl::AnyInvocable<void(Outcome) &&>;
+  enum class Number : uint64_t {};  // Of one handshake.
+
+  // Each handshake ends within `timeout`. Of those that peers have begun there are `max_accepted`
+  // at most; each takes some 45 KB with TLS. One more, and another makes room: of the address that
+  // has most of them. Addresses take turns, too. So a crowd delays whoever shares its address, and
+  // others hardly; a crowd of many addresses delays no peer whose address has proven itself before.
+  // For IPv6 an address is a network of 64 bits, in which a single machine chooses freely.
+  Handshakes(uv_loop_t* loop, absl::Duration timeout, size_t max_accepted);
+  ~Handshakes();  // Closes the streams; no call follows.
+  Handshakes(const Handshakes&) = delete;
+  Handshakes& operator=(const Handshakes&) = delete;
+
+  // For a connected socket that was made by new, which is the Handshakes' from here on: of a peer
+  // that has connected, or connected to one. `done` is called once, from the loop and not from
+  // here, unless the handshake was cancelled or made room. It may destroy the Handshakes.
+  Number Accept(uv_tcp_t* socket, std::unique_ptr<SecureChannel> channel, Done done);
+  Number Dial(uv_tcp_t* socket, std::unique_ptr<SecureChannel> channel, Done done);
+  // Closes the stream. Nothing if the handshake has ended.
+  void Cancel(Number number);
+
+ private:
+  class Impl;
+  const std::unique_ptr<Impl> impl_;
 };
 
 }  // namespace clusterkit::uv

@@ -5,8 +5,8 @@
 #include <string>
 
 #include "base/status_macros.h"
-#include "engine/hosted/hosting.h"
-#include "service/copy/shard_copy.h"
+#include "metadata/hosting.h"
+#include "service/storage/shard_copy.h"
 
 namespace clusterkit::migration {
 

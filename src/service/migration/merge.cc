@@ -10,10 +10,10 @@
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_join.h"
 #include "base/status_macros.h"
-#include "engine/record/note.h"
-#include "service/copy/bookmark.h"
-#include "service/copy/copy_disk.h"
-#include "service/copy/slot_ledger.h"
+#include "metadata/control_message.h"
+#include "service/storage/bookmark.h"
+#include "service/storage/copy_disk.h"
+#include "service/storage/slot_ledger.h"
 
 namespace clusterkit::migration {
 namespace {
@@ -47,29 +47,29 @@ std::vector<std::string> AddressesOfAbsent(const std::map<NodeId, Endpoint>& nod
 }
 
 // A majority of the voters would elect the one with the newest version, which then would commit it.
-absl::StatusOr<Decisions> DecisionsOfMetadata(const record::Version& newest,
-                                              const std::vector<record::Consensus::State>& states,
+absl::StatusOr<Decisions> DecisionsOfMetadata(const metadata::Version& newest,
+                                              const std::vector<metadata::Raft::State>& states,
                                               std::span<const NodeExport> exports) {
-  const record::Content& content = *newest.content;
+  const metadata::Content& content = *newest.content;
   if (content.group || !content.hosted.empty())
     return Refusal("these nodes have no cluster with one shard in each process: just start them");
-  const auto is_there = [&](const record::Seat& voter) {
-    return std::ranges::any_of(states, [&](const record::Consensus::State& state) {
+  const auto is_there = [&](const metadata::MemberId& voter) {
+    return std::ranges::any_of(states, [&](const metadata::Raft::State& state) {
       return state.self == voter && state.accepted->cluster == newest.cluster;
     });
   };
   if (!newest.voters.IsQuorum(is_there)) {
     std::map<NodeId, Endpoint> voters;
-    for (const record::Seat& voter : newest.voters)
+    for (const metadata::MemberId& voter : newest.voters)
       voters[voter.node] = content.Find(voter.node)->client;
     return Refusal("the exports lack a majority of the voters, so the in-sync sets are not known: ",
                    "add those of ", absl::StrJoin(AddressesOfAbsent(voters, exports), ", "),
                    kOrRecover);
   }
   Decisions decisions{.recorded = true};
-  for (const record::Row& row : content.rows) {
-    decisions.in_sync[row.shard] = row.in_sync;
-    SlotSet(row.slots).ForEach([&](SlotId slot) { decisions.owners[slot.value] = row.shard; });
+  for (const metadata::ShardDescriptor& shard : content.shards) {
+    decisions.in_sync[shard.id] = shard.in_sync;
+    SlotSet(shard.slots).ForEach([&](SlotId slot) { decisions.owners[slot.value] = shard.id; });
   }
   return decisions;
 }
@@ -103,24 +103,24 @@ absl::StatusOr<Decisions> DecisionsOfGossip(std::span<const NodeExport> exports)
 }
 
 absl::StatusOr<Decisions> DecisionsOf(std::span<const NodeExport> exports) {
-  std::vector<record::Consensus::State> states;
+  std::vector<metadata::Raft::State> states;
   for (const NodeExport& one : exports) {
     if (one.state.record.empty()) continue;
-    const std::optional<record::Saved> saved = record::DecodeSaved(one.state.record);
+    const std::optional<metadata::Saved> saved = metadata::DecodeSaved(one.state.record);
     if (!saved)
       return absl::DataLossError(absl::StrCat("the metadata in ", one.name, " is damaged"));
-    if (saved->consensus) states.push_back(*saved->consensus);
+    if (saved->raft) states.push_back(*saved->raft);
   }
-  const auto age = [](const record::Consensus::State& state) {
-    const record::Content& content = *state.accepted->content;
+  const auto age = [](const metadata::Raft::State& state) {
+    const metadata::Content& content = *state.accepted->content;
     return std::tuple(content.decides(), content.generation.count, state.accepted->stamp);
   };
   const auto newest = std::ranges::max_element(states, {}, age);
   if (newest == states.end() || !newest->accepted->content->decides())
     return DecisionsOfGossip(exports);
-  const record::Version& version = *newest->accepted;
-  for (const record::Consensus::State& state : states) {
-    const record::Content& content = *state.accepted->content;
+  const metadata::Version& version = *newest->accepted;
+  for (const metadata::Raft::State& state : states) {
+    const metadata::Content& content = *state.accepted->content;
     if (content.decides() && content.generation.count == version.content->generation.count &&
         state.accepted->cluster != version.cluster)
       return Refusal("the exports are of two clusters: merge those of each cluster alone");

@@ -9,8 +9,8 @@
 #include <vector>
 
 #include "absl/status/statusor.h"
-#include "clusterkit/persistent_state.h"
 #include "clusterkit/slot.h"
+#include "clusterkit/state_store.h"
 
 namespace clusterkit::migration {
 

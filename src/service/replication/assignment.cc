@@ -3,27 +3,28 @@
 #include <algorithm>
 #include <utility>
 
-#include "engine/hosted/hosting.h"
-#include "model/zone.h"
-#include "service/hosted/shared_links.h"
+#include "metadata/hosting.h"
+#include "service/shards/shared_links.h"
+#include "view/zone.h"
 
 namespace clusterkit {
 namespace {
 
-const record::Content& MetadataOf(const ClusterView& view) {
+const metadata::Content& MetadataOf(const ClusterView& view) {
   return *view.record()->hosting->version->content;
 }
 
-ShardMembers::Replica ReplicaOf(const NodeId& id, const record::Row& row, const ClusterView& view) {
+ShardMembers::Replica ReplicaOf(const NodeId& id, const metadata::ShardDescriptor& shard,
+                                const ClusterView& view) {
   ShardMembers::Replica replica;
   replica.id = id;
-  replica.process = record::ReplicaAt(id, row.shard);
-  replica.shard = row.shard;
-  replica.term = row.term;
-  if (id == row.primary) {
+  replica.process = metadata::ReplicaAt(id, shard.id);
+  replica.shard = shard.id;
+  replica.term = shard.term;
+  if (id == shard.primary) {
     replica.role = Role::kPrimary;
   } else {
-    replica.primary = row.primary;
+    replica.primary = shard.primary;
   }
   if (const NodeView* node = view.Find(replica.process)) {
     replica.health = node->health;
@@ -34,22 +35,22 @@ ShardMembers::Replica ReplicaOf(const NodeId& id, const record::Row& row, const 
   return replica;
 }
 
-std::vector<ShardAssignment::Relative> RelativesOf(const record::Row& own,
+std::vector<ShardAssignment::Relative> RelativesOf(const metadata::ShardDescriptor& own,
                                                    const ClusterView& view) {
-  const record::Content& content = MetadataOf(view);
+  const metadata::Content& content = MetadataOf(view);
   std::vector<ShardAssignment::Relative> relatives;
-  for (const record::Row& row : content.rows) {
-    const bool related = &row == &own || row.parent == own.shard || row.shard == own.parent;
-    if (!related || !content.IsHosted(row.primary)) continue;
-    const ShardMembers::Replica primary = ReplicaOf(row.primary, row, view);
+  for (const metadata::ShardDescriptor& shard : content.shards) {
+    const bool related = &shard == &own || shard.parent == own.id || shard.id == own.parent;
+    if (!related || !content.IsHosted(shard.primary)) continue;
+    const ShardMembers::Replica primary = ReplicaOf(shard.primary, shard, view);
     const Endpoint& at = primary.address;
-    relatives.push_back({row.shard, row.slots, primary.id,
-                         at.host.empty() ? at : ReplicaAddress(row.shard, at), primary.health});
+    relatives.push_back({shard.id, shard.slots, primary.id,
+                         at.host.empty() ? at : ReplicaAddress(shard.id, at), primary.health});
   }
-  for (const record::Member& member : content.hosted) {
+  for (const metadata::Member& member : content.hosted) {
     const auto found =
         std::ranges::find(relatives, member.shard, &ShardAssignment::Relative::shard);
-    const NodeView* node = found != relatives.end() ? view.Find(record::NodeOf(member)) : nullptr;
+    const NodeView* node = found != relatives.end() ? view.Find(metadata::NodeOf(member)) : nullptr;
     if (node == nullptr) continue;
     found->lives = found->lives || node->health != Health::kFail;
     found->online += node->health == Health::kOnline ? 1 : 0;
@@ -59,14 +60,15 @@ std::vector<ShardAssignment::Relative> RelativesOf(const record::Row& own,
 
 }  // namespace
 
-ShardAssignment ShardAssignment::OfRow(std::shared_ptr<const ClusterView> view,
-                                       const ShardId& shard, int min_copies, bool misses_data) {
-  const record::Content& content = MetadataOf(*view);
-  const record::Row& own = *content.Find(shard);
+ShardAssignment ShardAssignment::FromMetadata(std::shared_ptr<const ClusterView> view,
+                                              const ShardId& shard, int min_copies,
+                                              bool misses_data) {
+  const metadata::Content& content = MetadataOf(*view);
+  const metadata::ShardDescriptor& own = *content.Find(shard);
   ShardAssignment assigned;
-  assigned.self = ReplicaOf(record::ReplicaAt(view->self().id, shard), own, *view);
-  for (const record::Member& member : content.hosted) {
-    if (member.shard == shard) assigned.replicas.push_back(ReplicaOf(member.seat.node, own, *view));
+  assigned.self = ReplicaOf(metadata::ReplicaAt(view->self().id, shard), own, *view);
+  for (const metadata::Member& member : content.hosted) {
+    if (member.shard == shard) assigned.replicas.push_back(ReplicaOf(member.id.node, own, *view));
   }
   assigned.recorded_min_copies =
       static_cast<int>(std::min<uint64_t>(min_copies, std::max<uint64_t>(own.most_copies, 1)));
@@ -78,7 +80,7 @@ ShardAssignment ShardAssignment::OfRow(std::shared_ptr<const ClusterView> view,
   assigned.relatives = RelativesOf(own, *view);
   assigned.backup = own.BackupToLoad();
   assigned.data_missing = misses_data;
-  assigned.open = ReplicaOf(own.primary, own, *view).health != Health::kFail;
+  assigned.primary_alive = ReplicaOf(own.primary, own, *view).health != Health::kFail;
   assigned.token = content.token_base + own.config_epoch.value;
   const auto& leases = view->record()->hosting->leases;
   const auto held = leases.find(shard);
@@ -100,23 +102,24 @@ std::optional<ShardId> ShardAssignment::ShardOf(SlotId slot) const {
 }
 
 std::optional<Endpoint> ShardAssignment::ServerOf(SlotId slot) const {
-  const record::Content& content = MetadataOf(*view);
+  const metadata::Content& content = MetadataOf(*view);
   const std::optional<ShardId> shard = ShardOf(slot);
-  const record::Row* row = shard ? content.Find(*shard) : nullptr;
-  if (row == nullptr) {
+  const metadata::ShardDescriptor* descriptor = shard ? content.Find(*shard) : nullptr;
+  if (descriptor == nullptr) {
     // Several splits may have passed the slot on while a request was queued here.
-    const auto found = std::ranges::find_if(content.rows, [&](const record::Row& other) {
-      return other.slots.Contains(slot) && content.IsHosted(other.primary);
-    });
-    if (found == content.rows.end()) return std::nullopt;
-    row = &*found;
+    const auto found =
+        std::ranges::find_if(content.shards, [&](const metadata::ShardDescriptor& other) {
+          return other.slots.Contains(slot) && content.IsHosted(other.primary);
+        });
+    if (found == content.shards.end()) return std::nullopt;
+    descriptor = &*found;
   }
-  const NodeView* node = view->Find(record::ReplicaAt(row->primary, row->shard));
+  const NodeView* node = view->Find(metadata::ReplicaAt(descriptor->primary, descriptor->id));
   return node != nullptr ? node->client : Endpoint();
 }
 
 std::optional<NodeId> ShardAssignment::TargetOf(SlotId slot) const {
-  for (const record::Export& entry : exports) {
+  for (const metadata::Export& entry : exports) {
     const Relative* target = entry.slots.Contains(slot) ? FindRelative(entry.to) : nullptr;
     if (target != nullptr) return target->primary;
   }

@@ -10,11 +10,10 @@
 #include <vector>
 
 #include "clusterkit/cluster_view.h"
-#include "clusterkit/copy_set.h"
 #include "clusterkit/slot.h"
 #include "clusterkit/time.h"
-#include "engine/shard/members.h"
-#include "model/record_content.h"
+#include "metadata/content.h"
+#include "view/members.h"
 
 namespace clusterkit {
 
@@ -29,9 +28,9 @@ struct Leadership {
   };
 
   std::optional<Election> election;  // The last election that this primary has won.
-  uint64_t elections = 0;   // Counts the wins, because a reset node may win a term number again.
-  uint64_t followings = 0;  // Grows whenever the replica is to follow another primary.
-  uint64_t pause = 0;       // Not 0: writes wait for a handover. See WritePauseChanged.
+  uint64_t elections = 0;  // Counts the wins, because a reset node may win a term number again.
+  uint64_t primary_changes = 0;  // Grows whenever the replica is to follow another primary.
+  uint64_t pause = 0;            // Not 0: writes wait for a handover. See WritePauseChanged.
   friend bool operator==(const Leadership&, const Leadership&) = default;
 };
 
@@ -50,10 +49,10 @@ struct ShardAssignment : ShardMembers {
 
   // The caller then sets `version`, `leadership` and `copies`. `view` is the node's. REQUIRES: its
   // metadata has a replica of `shard` at that node.
-  static ShardAssignment OfRow(std::shared_ptr<const ClusterView> view, const ShardId& shard,
-                               int min_copies, bool misses_data);
+  static ShardAssignment FromMetadata(std::shared_ptr<const ClusterView> view, const ShardId& shard,
+                                      int min_copies, bool misses_data);
 
-  // See ClusterView for these three.
+  // Until when the lease allows fast writes, safe requests, and reads that ask no replica.
   Instant serve_until() const { return lease->until(); }
   Instant safe_until() const { return lease->safe_until(); }
   Instant reads_until() const { return lease->reads_until(); }
@@ -83,10 +82,10 @@ struct ShardAssignment : ShardMembers {
   uint64_t token = 0;                       // For slots that the primary gains now.
   std::shared_ptr<const ServeLease> lease;  // Never null.
   std::vector<Relative> relatives;
-  std::vector<record::Export> exports;  // The metadata lets other shards claim these slots.
-  std::optional<uint64_t> backup;       // See record::Row::BackupToLoad().
+  std::vector<metadata::Export> exports;  // The metadata lets other shards claim these slots.
+  std::optional<uint64_t> backup;         // See metadata::ShardDescriptor::BackupToLoad().
   bool data_missing = false;
-  bool open = false;  // The shard's primary has not failed. Otherwise requests wait.
+  bool primary_alive = false;               // Otherwise requests wait.
   std::shared_ptr<const ClusterView> view;  // For ServerOf().
 };
 

@@ -49,8 +49,8 @@ bool CopyReceiver::HasWork() const {
   return copy_->health().ok() && (MustApply() || (!inbox_.empty() && !copy_->disk().backlogged()));
 }
 
-absl::Status CopyReceiver::Work(const Turn& turn) {
-  Turn::Steps steps(turn);
+absl::Status CopyReceiver::Work(const TimeSlice& slice) {
+  TimeSlice::Steps steps(slice);
   while (copy_->health().ok()) {
     if (MustApply()) {
       copy_->ApplyUpTo(copy_->log().applied().offset + 1);
@@ -89,7 +89,7 @@ absl::Status CopyReceiver::Step() {
 
 ConfirmMessage CopyReceiver::Confirmation() const {
   if (!begun_ || !copy_->whole()) return {taken_, 0, Epoch{}, 0};
-  return {taken_, copy_->number(), term_, copy_->disk().kept(),
+  return {taken_, copy_->number(), term_, copy_->disk().durable_offset(),
           copy_->machine().failed().succeeded()};
 }
 

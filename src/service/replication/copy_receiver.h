@@ -13,9 +13,9 @@
 #include <string_view>
 
 #include "absl/status/status.h"
-#include "service/copy/shard_copy.h"
 #include "service/replication/message.h"
-#include "service/turn.h"
+#include "service/storage/shard_copy.h"
+#include "service/time_slice.h"
 
 namespace clusterkit {
 
@@ -35,7 +35,7 @@ class CopyReceiver {
   // that the leader must not be followed, or that its messages do not fit this copy. The caller
   // then closes the link, and the next link begins with the data that the copy has. DataLoss from a
   // healthy state machine means that the leader lacks committed records, which this copy keeps.
-  absl::Status Work(const Turn& turn);
+  absl::Status Work(const TimeSlice& slice);
   bool HasWork() const;
   // Messages are queued, so the leader's silence may only mean that its window is full.
   bool behind() const { return !inbox_.empty(); }

@@ -178,21 +178,21 @@ void CopySender::OnPong(LinkId link, uint64_t round) {
     found->second.round_taken = std::max(found->second.round_taken, round);
 }
 
-void CopySender::Feed(const Turn& turn) {
+void CopySender::Feed(const TimeSlice& slice) {
   for (auto next = replicas_.begin(); next != replicas_.end();) {
     const auto replica = next++;  // FeedOne() may erase the replica.
-    FeedOne(replica->first, replica->second, turn);
+    FeedOne(replica->first, replica->second, slice);
   }
 }
 
-void CopySender::FeedOne(LinkId link, Replica& replica, const Turn& turn) {
+void CopySender::FeedOne(LinkId link, Replica& replica, const TimeSlice& slice) {
   const CopyLog& log = copy_->log();
   while (copy_->health().ok()) {
     if (replica.next <= log.before().offset) return HangUp(link);
     if (replica.next <= log.end().offset && HasRoom(replica)) {
       SendRecords(link, replica);
-    } else if (MaySendSlots(replica) && !turn.Over()) {
-      if (!SendSlots(link, replica, turn)) return HangUp(link);
+    } else if (MaySendSlots(replica) && !slice.Over()) {
+      if (!SendSlots(link, replica, slice)) return HangUp(link);
     } else if ((replica.round_sent < round_ || replica.probe_due != 0) && IsCurrent(replica)) {
       if (replica.probe_due != 0 || pings_ == nullptr || !pings_->Ping(link, round_))
         Send(link, replica, RecordsMessage{term_, safe_, {}});
@@ -218,12 +218,12 @@ void CopySender::SendRecords(LinkId link, Replica& replica) {
   Send(link, replica, RecordsMessage{term_, safe_, log.From(first, replica.next - first)}, bytes);
 }
 
-bool CopySender::SendSlots(LinkId link, Replica& replica, const Turn& turn) {
+bool CopySender::SendSlots(LinkId link, Replica& replica, const TimeSlice& slice) {
   Replica::Snapshot& snapshot = *replica.snapshot;
   SlotsMessage message;
   size_t bytes = 0;
   for (int looked = 0; looked < kMostSlots && bytes < kMessageBytes; ++looked) {
-    if (snapshot.slot == kSlotCount || (looked > 0 && turn.Over())) break;
+    if (snapshot.slot == kSlotCount || (looked > 0 && slice.Over())) break;
     const SlotId slot{static_cast<uint16_t>(snapshot.slot)};
     if (!snapshot.open) {
       // The next slot must wait for the log: see MaySendSlots().
@@ -350,7 +350,7 @@ void CopySender::Tick(Instant now, uint64_t time, bool compares) {
     if (auto& snapshot = replica.snapshot)
       snapshot->debt = std::max(snapshot->debt, 0.0) - rate_ * absl::ToDoubleSeconds(passed);
   }
-  Feed(Turn::Spent());
+  Feed(TimeSlice::Spent());
   AdvanceInquiry();
   const SlotDigests digests = compares ? NextDigests() : SlotDigests();
   std::vector<LinkId> silent;

@@ -11,14 +11,14 @@
 #include <utility>
 #include <vector>
 
-#include "clusterkit/copy_set.h"
+#include "clusterkit/cluster_view.h"
 #include "clusterkit/time.h"
 #include "clusterkit/types.h"
-#include "service/copy/shard_copy.h"
 #include "service/replication/follower_progress.h"
 #include "service/replication/message.h"
 #include "service/replication/pings.h"
-#include "service/turn.h"
+#include "service/storage/shard_copy.h"
+#include "service/time_slice.h"
 
 namespace clusterkit {
 
@@ -64,8 +64,8 @@ class CopySender {
   void OnConfirm(LinkId link, const ConfirmMessage& confirm, Instant now);
   void OnLinkDown(LinkId link) { replicas_.erase(link); }
   // Queues the messages that are due. Call it after each change of the data, and after each event
-  // above. Records fill each replica's window, and snapshots continue until `turn` is over.
-  void Feed(const Turn& turn = Turn());
+  // above. Records fill each replica's window, and snapshots continue until `slice` is over.
+  void Feed(const TimeSlice& slice = TimeSlice());
   // A snapshot could go on now.
   bool HasWork() const;
   // Each replica has synced the whole log, and has confirmed each message.
@@ -139,11 +139,11 @@ class CopySender {
   // The slots in which the replica's data may differ from the data here.
   SlotSet SlotsToSend(const FollowMessage& follow) const;
   bool MustWaitForOthers(int slots, Instant now) const;
-  void FeedOne(LinkId link, Replica& replica, const Turn& turn);
+  void FeedOne(LinkId link, Replica& replica, const TimeSlice& slice);
   void SendRecords(LinkId link, Replica& replica);
   bool WouldFail(const SlotSet& slots, bool has_data, Instant now) const;
   // Returns false if the state machine cannot copy a slot.
-  bool SendSlots(LinkId link, Replica& replica, const Turn& turn);
+  bool SendSlots(LinkId link, Replica& replica, const TimeSlice& slice);
   void Send(LinkId link, Replica& replica, CopyMessage message, size_t bytes = 0);
   static bool HasRoom(const Replica& replica);
   bool MaySendSlots(const Replica& replica) const;

@@ -12,8 +12,8 @@
 #include "base/check.h"
 #include "clusterkit/time.h"
 #include "clusterkit/types.h"
-#include "service/copy/shard_copy.h"
 #include "service/replication/message.h"
+#include "service/storage/shard_copy.h"
 
 namespace clusterkit {
 

@@ -7,14 +7,75 @@
 #include <map>
 #include <optional>
 #include <utility>
+#include <vector>
 
-#include "service/copy/shard_copy.h"
+#include "service/context.h"
 #include "service/replication/copy_receiver.h"
 #include "service/replication/copy_trust.h"
 #include "service/replication/peer_links.h"
-#include "service/replication/replica_reads.h"
+#include "service/requests/replies.h"
+#include "service/requests/request.h"
+#include "service/storage/shard_copy.h"
 
 namespace clusterkit {
+
+// Reads with a `max_age`, which any copy answers whose data is young enough.
+//
+// A copy needs no other node to answer, because CopyTrust::age tells how old its data is. A leader
+// renews that proof by its rounds, and a follower by probes, as by Raft's ReadIndex. The leader
+// answers a probe when all that it had at the probe's arrival is committed, and it has shown that
+// it still led then. The follower thus has every write that was acknowledged before it sent the
+// probe, and needs no clock but its own.
+//
+// At a follower, a read that cannot be answered at once waits for one probe, and otherwise goes to
+// the leader.
+//
+// Thread-compatible.
+class ReplicaReads {
+ public:
+  // All arguments must outlive this object.
+  ReplicaReads(ServiceContext& context, Replies& replies, ShardCopy& copy, CopyTrust& trust)
+      : context_(context), replies_(replies), copy_(copy), trust_(trust) {}
+
+  // Returns false, and leaves the request as it is, if only a leader can answer. `linked`: this is
+  // a follower whose leader can be probed.
+  bool Take(Request& request, bool linked, Instant now);
+
+  // The rest is for a follower.
+  bool probes() const { return wants_probe_ || asked_; }
+  bool wants_probe() const { return wants_probe_ && !asked_; }
+  // The number for the next confirmation, which is sent at once. Zero: no probe is wanted.
+  uint64_t BeginProbe();
+  // See CopyReceiver::proven().
+  void OnProgress(uint64_t proven);
+  // While the link to the leader is up.
+  void Tick();
+  // The link to the leader has ended, so the open probe gets no answer.
+  void Reset();
+
+ private:
+  struct Probe {
+    uint64_t number = 0;
+    AgeProof proves;
+  };
+
+  bool IsSound() const;
+  bool IsLate(Instant now) const;
+  absl::Duration AgeAt(Instant now) const;
+  bool TryAnswer(Request& request, Instant now);
+  void Redirect(Request& request);
+  void RedirectAll();
+
+  ServiceContext& context_;
+  Replies& replies_;
+  ShardCopy& copy_;
+  CopyTrust& trust_;
+  std::optional<Probe> asked_;
+  uint64_t probes_ = 0;
+  bool wants_probe_ = false;
+  std::vector<Request> held_;
+  size_t held_bytes_ = 0;
+};
 
 class FollowerRole {
  public:
@@ -37,9 +98,9 @@ class FollowerRole {
   // Dials the leader, or gives up a link that is of no use.
   void Advance(const ShardAssignment& assigned);
   // Carries out what the leader has sent, until the turn is over.
-  void Work(const Turn& turn);
+  void Work(const TimeSlice& slice);
   // Does ahead of the next Work() the part of it that changes nothing but the copy.
-  void TakeIn(const Turn& turn);
+  void TakeIn(const TimeSlice& slice);
   bool HasWork() const { return upstream_ && (upstream_->taken || upstream_->receiver.HasWork()); }
   void Tick();
   void ConfirmIfDue() {

@@ -8,7 +8,7 @@
 #include "base/guarded.h"
 #include "base/status_macros.h"
 #include "clusterkit/describe.h"
-#include "service/copy/changed_slots.h"
+#include "service/storage/changed_slots.h"
 
 namespace clusterkit {
 namespace {
@@ -18,12 +18,12 @@ constexpr size_t kMostUncommittedBytes = size_t{2} << 20;
 
 }  // namespace
 
-absl::StatusOr<uint64_t> InitialLoad::BackupOfFounding(const ServiceContext& context) {
+absl::StatusOr<uint64_t> InitialLoad::BackupOfBootstrap(const ServiceContext& context) {
   CLUSTERKIT_RETURN_IF_ERROR(context.options().initial_data.status);
   const uint64_t own = context.options().initial_data.id;
   const std::shared_ptr<const ClusterView> view = context.node().view();
   for (const auto& node : view->nodes()) {
-    const auto theirs = node->details.metadata.find(record::kInitialDataKey);
+    const auto theirs = node->details.metadata.find(metadata::kInitialDataKey);
     const bool agrees = theirs == node->details.metadata.end()
                             ? own == 0 || node->health == Health::kFail
                             : theirs->second == absl::StrCat(own);
@@ -51,7 +51,7 @@ bool InitialLoad::HasWork() const {
          !copy_.disk().backlogged() && copy_.health().ok() && context_.Now() >= again_;
 }
 
-void InitialLoad::Work(const SlotSet& owned, const Turn& turn) {
+void InitialLoad::Work(const SlotSet& owned, const TimeSlice& slice) {
   while (HasWork()) {
     if (const absl::Status stepped = Step(owned); !stepped.ok()) {
       pieces_ = nullptr;
@@ -59,7 +59,7 @@ void InitialLoad::Work(const SlotSet& owned, const Turn& turn) {
       context_.Say(
           absl::Status(stepped.code(), absl::StrCat("the restore waits: ", stepped.message())));
     }
-    if (turn.Over()) return;
+    if (slice.Over()) return;
   }
 }
 

@@ -11,7 +11,7 @@
 
 #include "absl/status/status.h"
 #include "service/context.h"
-#include "service/copy/shard_copy.h"
+#include "service/storage/shard_copy.h"
 
 namespace clusterkit {
 
@@ -24,14 +24,14 @@ class InitialLoad {
  public:
   // The backup that a founding's shard is to begin with, or zero, if the metadata does not say. An
   // error: the shard must wait, or the cluster could get only a part of a backup.
-  static absl::StatusOr<uint64_t> BackupOfFounding(const ServiceContext& context);
+  static absl::StatusOr<uint64_t> BackupOfBootstrap(const ServiceContext& context);
 
   // Both outlive this object, and `copy` leads.
   InitialLoad(ServiceContext& context, ShardCopy& copy) : context_(context), copy_(copy) {}
 
   void OnCommit(uint64_t commit_index);
   bool HasWork() const;
-  void Work(const SlotSet& owned, const Turn& turn);
+  void Work(const SlotSet& owned, const TimeSlice& slice);
   // The entry that must be committed before the load goes on.
   std::optional<uint64_t> awaited() const;
 

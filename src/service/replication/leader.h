@@ -4,28 +4,113 @@
 #ifndef CLUSTERKIT_SRC_SERVICE_REPLICATION_LEADER_H_
 #define CLUSTERKIT_SRC_SERVICE_REPLICATION_LEADER_H_
 
+#include <cstddef>
 #include <cstdint>
+#include <deque>
 #include <optional>
 #include <string>
 #include <utility>
 #include <vector>
 
-#include "engine/health/lag_meter.h"
-#include "service/copy/shard_copy.h"
-#include "service/moves/slot_moves.h"
+#include "base/check.h"
+#include "health/lag_meter.h"
+#include "service/context.h"
 #include "service/replication/copy_sender.h"
 #include "service/replication/copy_trust.h"
-#include "service/replication/entry_clock.h"
 #include "service/replication/initial_load.h"
 #include "service/replication/leader_grants.h"
+#include "service/replication/leader_notices.h"
 #include "service/replication/peer_links.h"
 #include "service/replication/wake_ups.h"
-#include "service/replication/write_window.h"
 #include "service/requests/replies.h"
 #include "service/requests/request.h"
 #include "service/requests/waiters.h"
+#include "service/splits/slot_moves.h"
+#include "service/storage/shard_copy.h"
 
 namespace clusterkit {
+
+// The log entries that a leader has written, and that are not committed yet.
+//
+// Each shard may use a part of its log for entries that the in-sync copies lack, and more while the
+// other shards do not. Longer queues would make commits so slow that copies seem to stand still.
+//
+// Thread-compatible.
+class WriteWindow {
+ public:
+  // Both outlive this.
+  WriteWindow(const ServiceContext& context, ShardCopy& copy) : context_(context), copy_(copy) {}
+  WriteWindow(const WriteWindow&) = delete;
+  WriteWindow& operator=(const WriteWindow&) = delete;
+  ~WriteWindow() { Release(UINT64_MAX); }
+
+  // Only a leader that waits for other copies has a limit.
+  void Limit(bool limited) { limited_ = limited; }
+  bool HasRoom() const {
+    if (!limited_) return true;
+    const size_t unsent = UnsentWeight();
+    return sent_weight_ + unsent <= copy_.log().max_bytes() / 8 ||
+           context_.process().uncommitted_bytes + unsent <= context_.options().max_log_bytes / 32;
+  }
+  void OnWritten(size_t bytes) {
+    ++unsent_entries_;
+    unsent_bytes_ += bytes;
+  }
+  // All entries were sent. `awaited`: they count until Release().
+  void OnSent(bool awaited) {
+    if (awaited && unsent_entries_ > 0) {
+      const size_t weight = UnsentWeight();
+      context_.process().uncommitted_bytes += weight;
+      sent_.emplace_back(copy_.log().end().offset, weight);
+      sent_weight_ += weight;
+    }
+    unsent_entries_ = unsent_bytes_ = 0;
+  }
+  void Release(uint64_t offset) {
+    for (; !sent_.empty() && sent_.front().first <= offset; sent_.pop_front()) {
+      sent_weight_ -= sent_.front().second;
+      context_.process().uncommitted_bytes -= sent_.front().second;
+    }
+    CLUSTERKIT_CHECK(sent_.empty() == (sent_weight_ == 0));
+  }
+  // The end of the oldest batch. Zero: there is none.
+  uint64_t oldest() const { return sent_.empty() ? 0 : sent_.front().first; }
+
+ private:
+  size_t UnsentWeight() const {
+    return unsent_bytes_ + unsent_entries_ * (copy_.disk().on_disk() ? MachineCalls::kWeightOfChange
+                                                                     : sizeof(Record));
+  }
+
+  const ServiceContext& context_;
+  ShardCopy& copy_;
+  size_t unsent_entries_ = 0, unsent_bytes_ = 0;
+  std::deque<std::pair<uint64_t, size_t>> sent_;  // The last offset and the weight of each batch.
+  size_t sent_weight_ = 0;
+  bool limited_ = false;
+};
+
+// The time that a leader gives to its log entries.
+//
+// Thread-compatible.
+class EntryClock {
+ public:
+  // All arguments outlive this.
+  EntryClock(const ServiceContext& context, const ShardCopy& copy, LeaderNotices& notices)
+      : context_(context), copy_(copy), notices_(notices) {}
+
+  // Of the next entry, in microseconds. Zero: entries have no time.
+  uint64_t Time(const ShardAssignment& assigned, Instant now);
+  // Whether entries have to wait for the clock of a peer.
+  bool AwaitsClocks(const ShardAssignment& assigned) const;
+
+ private:
+  const ServiceContext& context_;
+  const ShardCopy& copy_;
+  LeaderNotices& notices_;
+  // A mark of time that is ahead of the clock, and when this leader found it so.
+  std::optional<std::pair<absl::Time, Instant>> ahead_;
+};
 
 class Leader {
  public:
@@ -46,7 +131,7 @@ class Leader {
   // Finds the slots that are to be woken. Call it regularly.
   void Tick(const ShardAssignment& assigned);
   // Goes on for one turn with the entries that no client asks for: wake-ups and initial data.
-  void Work(const ShardAssignment& assigned, const Turn& turn);
+  void Work(const ShardAssignment& assigned, const TimeSlice& slice);
   bool HasWork() const {
     return (wakes_.has_queued() && wakes_.MayGoOn(commit_index_)) || load_.HasWork();
   }
@@ -62,7 +147,7 @@ class Leader {
   // Commits what all in-sync replicas have, and answers. True if the commit index has advanced.
   bool AdvanceCommitIndex(const ShardAssignment& assigned);
   uint64_t commit_index() const { return commit_index_; }
-  // A call has held this node, and the followers get as long for the same call.
+  // The state machine was slow to apply an entry here, so the followers get as long for it.
   bool in_grace() const { return ticked_at_ < grace_.until; }
   // Sends the messages that the sender has queued for the followers.
   void SendRecords();
@@ -106,7 +191,7 @@ class Leader {
   void WatchLag(const ShardAssignment& assigned, const std::vector<ConfirmedCopy>& confirmed);
   void Wake(SlotId slot, uint64_t time, const ShardAssignment& assigned);
 
-  // leader_requests.cc
+  // --- Writes and answers ------------------------------------------------------------------------
   // Answers the request, and returns true, unless it is a write that is to be executed.
   bool AnswersRepeat(Request& request, uint64_t time);
   // The same for a request whose call has harmed a node before.
@@ -117,7 +202,7 @@ class Leader {
                 const ShardAssignment& assigned);
   void Answer(Request& request, absl::StatusOr<std::string> answer, uint64_t round = 0);
 
-  // leader_reads.cc
+  // --- Reads -------------------------------------------------------------------------------------
   bool Read(Request& request, const ShardAssignment& assigned, bool may_write, uint64_t time,
             Instant began);
   // `first` is the answer of the request's own slot.
@@ -151,7 +236,7 @@ class Leader {
   Waiters waiters_{replies_};
   health::LagMeter lag_;
   uint64_t commit_index_ = 0;
-  bool commits_ = false;  // Now or soon. Without an in-sync set, no entry waits for a commit.
+  bool can_commit_ = false;  // Now or soon. Without an in-sync set, no entry waits for a commit.
   const Instant began_ = context_.Now();
   Instant ticked_at_ = began_;
   GracePeriod grace_;

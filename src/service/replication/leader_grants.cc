@@ -3,13 +3,13 @@
 #include <algorithm>
 #include <utility>
 
-#include "model/slot_sets.h"
+#include "slots/slot_sets.h"
 
 namespace clusterkit {
 
 void LeaderGrants::Advance(const ShardAssignment& assigned) {
   const Instant now = context_.Now();
-  const GrantHandlers& handlers = desk_.handlers();
+  const GrantHandlers& handlers = dispatcher_.handlers();
   const Instant until = handlers.wait_for_leases ? assigned.serve_until() : assigned.safe_until();
   changed_ = !grants_.Renew(assigned.lease, until, now) || changed_;
   changed_ = grants_.Collect(now) || changed_;
@@ -46,7 +46,7 @@ bool LeaderGrants::Release(SlotId slot) {
   asked_at_ = context_.Now();
   changed_ = changed_ || !leaving_.Contains(slot);
   leaving_.Add(slot);
-  if (!desk_.handlers().revoked) grants_.Lose(SlotSet::Of({slot, slot}));
+  if (!dispatcher_.handlers().revoked) grants_.Lose(SlotSet::Of({slot, slot}));
   return !grants_.held().Contains(slot);
 }
 
@@ -70,7 +70,7 @@ void LeaderGrants::OnCommit(uint64_t commit_index) {
   commit_index_ = commit_index;
   if (token_ == 0) return;
   if (std::exchange(dropped_, false)) {
-    desk_.Say(absl::ResourceExhaustedError(
+    dispatcher_.Say(absl::ResourceExhaustedError(
         "on_committed misses writes, because more than max_log_bytes of them wait for a commit: "
         "bring the shard's copies back, or use safe writes"));
   }
@@ -78,10 +78,10 @@ void LeaderGrants::OnCommit(uint64_t commit_index) {
        uncommitted_.pop_front()) {
     Write& write = uncommitted_.front();
     uncommitted_bytes_ -= write.bytes();
-    desk_.Post("on_committed",
-               [&hear = *context_.process().on_committed, write = std::move(write)] {
-                 hear({write.slot, write.record, write.answer, write.token});
-               });
+    dispatcher_.Post("on_committed",
+                     [&hear = *context_.process().on_committed, write = std::move(write)] {
+                       hear({write.slot, write.record, write.answer, write.token});
+                     });
   }
 }
 

@@ -9,13 +9,13 @@
 #include <string_view>
 #include <tuple>
 
-#include "node/grants/grants.h"
+#include "group/grants.h"
 #include "service/context.h"
-#include "service/copy/slot_ledger.h"
+#include "service/storage/slot_ledger.h"
 
 namespace clusterkit {
 
-// The slots end with this object. Calls to the host wait at the process's GrantDesk.
+// The slots end with this object. Calls to the host wait at the process's GrantDispatcher.
 class LeaderGrants {
  public:
   // Both outlive this.
@@ -27,7 +27,7 @@ class LeaderGrants {
   // Has the host release a slot that is to be handed off. Returns whether it has. Ask until then.
   bool Release(SlotId slot);
   // A handover has to wait for the host.
-  bool AwaitsRelease() const { return desk_.handlers().revoked && !grants_.held().Empty(); }
+  bool AwaitsRelease() const { return dispatcher_.handlers().revoked && !grants_.held().Empty(); }
 
   // This changes nothing outside the shard, and so may run on another thread.
   void OnWritten(uint64_t offset, SlotId slot, std::string_view record, std::string_view answer);
@@ -44,8 +44,8 @@ class LeaderGrants {
 
   ServiceContext& context_;
   const SlotLedger& ledger_;
-  GrantDesk& desk_ = *context_.process().grants;
-  Grants grants_{desk_};
+  GrantDispatcher& dispatcher_ = *context_.process().grants;
+  Grants grants_{dispatcher_};
   // What the grants go by: the assignment's version, its pause, and whether the lease holds.
   std::tuple<uint64_t, bool, bool> seen_;
   uint64_t token_ = 0, commit_index_ = 0;

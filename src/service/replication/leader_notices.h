@@ -8,7 +8,7 @@
 
 #include "absl/status/status.h"
 #include "service/context.h"
-#include "service/copy/shard_copy.h"
+#include "service/storage/shard_copy.h"
 
 namespace clusterkit {
 

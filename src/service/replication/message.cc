@@ -7,7 +7,7 @@
 #include "absl/strings/str_cat.h"
 #include "base/status_macros.h"
 #include "service/bytes.h"
-#include "service/copy/changed_slots.h"
+#include "service/storage/changed_slots.h"
 
 namespace clusterkit {
 namespace {

@@ -21,9 +21,9 @@
 #include "absl/status/statusor.h"
 #include "clusterkit/slot.h"
 #include "clusterkit/types.h"
-#include "service/copy/record.h"
-#include "service/copy/slot_digests.h"
-#include "service/copy/term_history.h"
+#include "service/storage/record.h"
+#include "service/storage/slot_digests.h"
+#include "service/storage/term_history.h"
 
 namespace clusterkit {
 

@@ -1,6 +1,7 @@
 #include "service/replication/primary_role.h"
 
 #include <algorithm>
+#include <cstddef>
 #include <memory>
 #include <optional>
 #include <string>
@@ -70,7 +71,7 @@ void PrimaryRole::Advance(const ShardAssignment& assigned, bool paused) {
       return context_.Say(begins);
     copy_.Adopt();
   }
-  if (copy_.partial() && election_ && DropsPart(assigned)) return;
+  if (copy_.partial() && election_ && DropsIncompleteData(assigned)) return;
   if (won_ && election_ && assigned.self.term == *won_ &&
       (!leader_ || leader_->sender().term() != *won_)) {
     const absl::StatusOr<ShardOrigin> origin = Origin(assigned);
@@ -90,7 +91,7 @@ void PrimaryRole::Advance(const ShardAssignment& assigned, bool paused) {
   if (!leader_) return;
   leader_->grants().Advance(assigned);
   if (leader_->AdvanceCommitIndex(assigned)) watch_.OnCommit();
-  // A successor that is about to be elected must have all entries, and outbid all claims.
+  // During a handover no slot moves, because a move appends entries that the successor would lack.
   if (paused || copy_.loading().backup != 0) return;
   leader_->moves().Advance(assigned, leader_->commit_index(),
                            context_.Now() < assigned.serve_until(), context_.Now());
@@ -102,12 +103,16 @@ bool PrimaryRole::IsTainted(const ShardAssignment& assigned) const {
          (election_ && (election_->unclean || election_->in_sync.tainted));
 }
 
-// A shard without an in-sync set elects any copy. It has had no safe write, so it can begin anew,
-// whereas the log of a part would vouch for slots that never came. Only an operator makes a part
-// the whole, and only if the backup cannot bring the rest.
-bool PrimaryRole::DropsPart(const ShardAssignment& assigned) {
+// Returns whether this copy has to drop incomplete data before it leads. A shard without an in-sync
+// set elects any copy, even one in the middle of a snapshot. Such a shard has had no safe write, so
+// it can begin anew. If the copy led instead, its log would claim slots that never arrived. Only an
+// operator can make incomplete data count, and only if the backup cannot bring the rest.
+bool PrimaryRole::DropsIncompleteData(const ShardAssignment& assigned) {
   const absl::StatusOr<ShardOrigin> origin = Origin(assigned);
-  if (!origin.ok()) return context_.Say(origin.status()), true;
+  if (!origin.ok()) {
+    context_.Say(origin.status());
+    return true;
+  }
   const bool keeps = IsTainted(assigned) || !copy_.bookmark_status().ok();
   if (keeps && origin->backup == 0) return false;
   // The election was that of another copy, if the snapshot has begun since.
@@ -115,20 +120,20 @@ bool PrimaryRole::DropsPart(const ShardAssignment& assigned) {
   context_.Say(absl::AbortedError(
       "this copy was elected amid a snapshot, before its shard has had a safe write: the shard "
       "begins anew, from its backup if it has one"));
-  copy_.Clear(assigned.self.shard, copy_.number(), context_.NewTurn());
+  copy_.Clear(assigned.self.shard, copy_.number(), context_.NewTimeSlice());
   return true;
 }
 
 absl::StatusOr<ShardOrigin> PrimaryRole::Origin(const ShardAssignment& assigned) const {
   if (copy_.log().end() != Position() && !copy_.partial()) return ShardOrigin();
   // A founding gives each shard so many slots at least. A split begins with none.
-  constexpr int kFewestFoundingSlots = kSlotCount / Service::Seeds::kMaxExpect;
+  constexpr int kFewestInitialSlots = kSlotCount / Service::Seeds::kMaxExpect;
   const int slots = assigned.slot_count;
-  if (slots >= kFewestFoundingSlots) {
+  if (slots >= kFewestInitialSlots) {
     // An empty log wins a clean election only if the shard has never had a committed entry.
     if (assigned.backup) return ShardOrigin{*assigned.backup};
     if (IsTainted(assigned)) return ShardOrigin();
-    CLUSTERKIT_ASSIGN_OR_RETURN(const uint64_t backup, InitialLoad::BackupOfFounding(context_));
+    CLUSTERKIT_ASSIGN_OR_RETURN(const uint64_t backup, InitialLoad::BackupOfBootstrap(context_));
     return ShardOrigin{backup};
   }
   if (slots == 0) return ShardOrigin();
@@ -266,7 +271,7 @@ bool PrimaryRole::ReportWork(const ShardAssignment& assigned) {
   const Options& options = context_.node().options();
   health::ProgressWatch::Work work{.leads = leader_.has_value(),
                                    .throttled = copy_.machine().throttled(),
-                                   .synced = copy_.disk().kept()};
+                                   .synced = copy_.disk().durable_offset()};
   work.checks_restart = !leader_ && !successors_ && ChecksRestart() &&
                         context_.Now() - since_ < options.ReportValidity();
   if (hung_at_ && *hung_at_ != work.synced) {
@@ -329,11 +334,11 @@ void PrimaryRole::WatchCommits() {
   const CopySet& agreed = assigned->copies->agreed;
   const CopySet& in_sync = agreed.open() ? election_->in_sync : agreed;
   // Before a restarted primary may lead, a majority of the in-sync set must vouch for its data.
-  const int witnesses = leader_ ? 0 : static_cast<int>(in_sync.members.size() / 2);
+  const int supporters = leader_ ? 0 : static_cast<int>(in_sync.members.size() / 2);
   CommitWatch::Situation situation{options.node_timeout,
                                    {},
-                                   std::max(assigned->MinCopies(options) - 1, witnesses),
-                                   copy_.disk().kept(),
+                                   std::max(assigned->MinCopies(options) - 1, supporters),
+                                   copy_.disk().durable_offset(),
                                    copy_.machine().throttled(),
                                    now < assigned->safe_until(),
                                    now};
@@ -363,6 +368,59 @@ void PrimaryRole::WatchCommits() {
     situation.replicas.push_back(replica);
   }
   watch_.Judge(situation);
+}
+
+// --- RestartCheck --------------------------------------------------------------------------------
+
+void RestartCheck::OnFollow(const FollowMessage& follow) {
+  Told told{std::nullopt, follow.committed, follow.copy};
+  if (!follow.ends.empty() && follow.ends.front() != Position()) told.end = follow.ends.front();
+  told_[follow.node] = told;
+}
+
+RestartCheck::Decision RestartCheck::Judge(const Situation& situation) const {
+  using Kind = Decision::Kind;
+  const ShardMembers::Replica& self = situation.members.self;
+  Decision yield{Kind::kBehind};
+  size_t members = 1, supporters = 1;
+  bool awaited = false;        // A node that may be alive has not told yet.
+  bool member_silent = false;  // An in-sync replica has not told, whether it is alive or not.
+  bool further = false, member_further = false;
+  for (const ShardMembers::Replica& node : situation.members.replicas) {
+    if (node.id == self.id || node.shard != self.shard) continue;
+    const bool member = situation.in_sync.AdmitsCopyAt(node.id);
+    const bool online = node.health == Health::kOnline;
+    members += member ? 1 : 0;
+    const auto found = told_.find(node.id);
+    if (found == told_.end()) {
+      awaited = awaited || node.health != Health::kFail;
+      member_silent = member_silent || member;
+      continue;
+    }
+    const Told& told = found->second;
+    if (told.committed > situation.own) yield.kind = Kind::kDamaged;
+    yield.furthest = std::max({yield.furthest, told.committed, told.end.value_or(Position())});
+    if (told.end && *told.end > situation.own) {
+      further = true;
+      // After a snapshot the node has another copy than the one that the voters would elect.
+      const bool known = situation.in_sync.Admits({node.id, told.copy});
+      member_further = member_further || (known && online && !node.no_failover);
+      if (online) yield.successors.push_back(node.id);
+    } else if (told.end && member) {
+      ++supporters;
+    }
+  }
+  if (yield.kind == Kind::kDamaged) return yield;
+  const bool proven = 2 * supporters > members;
+  if (!situation.waited) {
+    // The set itself may be an old one, if a state file went back too. So all nodes are heard.
+    if (awaited) return {Kind::kWait};
+    if (further && !(proven && situation.yielded)) return yield;
+    return {proven || !member_silent ? Kind::kLead : Kind::kWait};
+  }
+  if (proven) return {Kind::kLead};
+  if (member_further) return yield;
+  return {member_silent || further ? Kind::kWait : Kind::kLead};
 }
 
 }  // namespace clusterkit

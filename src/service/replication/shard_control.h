@@ -8,7 +8,7 @@
 #include <vector>
 
 #include "clusterkit/replication_status.h"
-#include "engine/health/progress_watch.h"
+#include "controller/failover/progress_watch.h"
 #include "service/replication/assignment.h"
 
 namespace clusterkit {

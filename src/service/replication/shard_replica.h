@@ -1,4 +1,13 @@
-// This node's replica of one shard, as a primary or as a follower.
+// Replication: this node's replica of one shard, as its primary or as a follower.
+//
+// The primary appends a write to its log, applies it before it is committed, and streams the log to
+// each follower. Followers confirm the position that they have reached. The commit index is the
+// least position that all in-sync copies have confirmed, and a safe write is answered when the
+// commit index passes it. An entry is named by its term and its offset. So after a failover, a
+// follower finds the last entry that it shares with the new primary, and goes on from there.
+//
+// The metadata may name a copy as the primary before that copy is fit to take writes. Once it is
+// fit, it is called the leader, and has a Leader object.
 
 #ifndef CLUSTERKIT_SRC_SERVICE_REPLICATION_SHARD_REPLICA_H_
 #define CLUSTERKIT_SRC_SERVICE_REPLICATION_SHARD_REPLICA_H_
@@ -13,14 +22,14 @@
 #include "absl/status/status.h"
 #include "clusterkit/service/report.h"
 #include "service/context.h"
-#include "service/copy/shard_copy.h"
-#include "service/moves/move_commands.h"
 #include "service/replication/copy_trust.h"
 #include "service/replication/follower_role.h"
 #include "service/replication/peer_links.h"
 #include "service/replication/primary_role.h"
 #include "service/requests/replies.h"
 #include "service/requests/request_queue.h"
+#include "service/splits/move_commands.h"
+#include "service/storage/shard_copy.h"
 
 namespace clusterkit {
 
@@ -86,10 +95,10 @@ class ShardReplica final : public PeerLinks::Receiver {
   const Traffic& traffic() const { return replies_.traffic(); }
 
   // --- For JointBatches: the four steps of a batch -----------------------------------------------
-  Instant last_turn() const { return turn_.taken_at(); }
+  Instant last_turn() const { return slice_.taken_at(); }
   void BeginBatch();
   // The shard gets a turn in this batch, whatever the other shards take.
-  void SeizeTurn() { turn_.Seize(context_.Now()); }
+  void SeizeTurn() { slice_.Seize(context_.Now()); }
   // This step may be left out. It executes requests or entries, runs no callback, and changes
   // nothing outside this shard. So it may run on another thread while the loop's thread waits.
   void Execute();
@@ -139,7 +148,7 @@ class ShardReplica final : public PeerLinks::Receiver {
   void FailReads(const char* why);
   void NoteSlowCall();
 
-  // shard_replica_batches.cc: when the replica works.
+  // --- Ticks and batches -------------------------------------------------------------------------
   // Brings the role and the held requests up to date with the assignment.
   void Advance();
   // Sends the queued messages.
@@ -156,7 +165,7 @@ class ShardReplica final : public PeerLinks::Receiver {
   bool MayProbe();
   bool WantsProbe() { return follower() != nullptr && follower()->reads().wants_probe(); }
 
-  // shard_replica_reports.cc
+  // --- What the replica says of itself -----------------------------------------------------------
   // Elections, handovers and new copies wait for some reports. The others can wait for a tick.
   bool HasNews(const ShardAssignment& assigned) const;
   // Whether this node is healthy and has the data of its shard.
@@ -172,12 +181,12 @@ class ShardReplica final : public PeerLinks::Receiver {
   CopyTrust trust_;
   ReplicaReads reads_{context_, replies_, copy_, trust_};
   std::variant<std::monostate, PrimaryRole, FollowerRole> role_;
-  ShardTurn turn_;
-  RequestQueue requests_{context_, *this, replies_, turn_};
+  ShardTimeSlice slice_;
+  RequestQueue requests_{context_, *this, replies_, slice_};
   MoveCommands moves_{context_, links_, *this, copy_};
 
   // The counters of Leadership, as far as the role has followed them.
-  uint64_t followings_ = 0, elections_ = 0;
+  uint64_t primary_changes_ = 0, elections_ = 0;
   ReplicationStatus reported_;
   uint64_t ticks_as_leader_ = 0;
   // The version of the assignment, and whether writes were executed, when held requests were last

@@ -2,13 +2,13 @@
 
 #include <algorithm>
 
-#include "model/slot_sets.h"
 #include "service/wall_time.h"
+#include "slots/slot_sets.h"
 
 namespace clusterkit {
 namespace {
 
-constexpr absl::Duration kWakeRest = absl::Seconds(10);  // Of a slot whose wake-up has failed.
+constexpr absl::Duration kWakeBackOff = absl::Seconds(10);  // Of a slot whose wake-up has failed.
 
 }  // namespace
 
@@ -17,16 +17,16 @@ bool WakeUps::IsDue(SlotId slot, uint64_t time) {
   if (copy_.machine().unasked().Contains(slot)) {
     const absl::StatusOr<absl::Time> next = copy_.machine().NextWake(slot);
     const auto rest = resting_.find(slot);
-    schedule_.Set(slot, std::max(next.value_or(TimeOf(time) + kWakeRest),
+    schedule_.Set(slot, std::max(next.value_or(TimeOf(time) + kWakeBackOff),
                                  rest != resting_.end() ? rest->second : absl::InfinitePast()));
     if (!next.ok()) notices_.NoteFailure(slot, "NextWake", next.status());
   }
   return !schedule_.empty() && schedule_.IsDue(slot, TimeOf(time));
 }
 
-void WakeUps::Rest(SlotId slot, uint64_t time) {
+void WakeUps::BackOff(SlotId slot, uint64_t time) {
   copy_.machine().NextWake(slot).IgnoreError();
-  schedule_.Set(slot, resting_[slot] = TimeOf(time) + kWakeRest);
+  schedule_.Set(slot, resting_[slot] = TimeOf(time) + kWakeBackOff);
 }
 
 void WakeUps::OnWoken(SlotId slot, uint64_t time, Instant now) {
@@ -41,7 +41,7 @@ void WakeUps::OnWoken(SlotId slot, uint64_t time, Instant now) {
   if (now - since < kLongestAtOneDeadline) return;
   notices_.NoteFailure(slot, "Wake",
                        absl::InternalError("NextWake has told the same past time for a minute"));
-  Rest(slot, time);
+  BackOff(slot, time);
 }
 
 void WakeUps::QueueDue(const SlotSet& owned, uint64_t time) {

@@ -8,11 +8,54 @@
 #include <deque>
 #include <map>
 #include <utility>
+#include <vector>
 
+#include "absl/container/btree_map.h"
+#include "absl/container/btree_set.h"
+#include "absl/time/time.h"
+#include "clusterkit/slot.h"
 #include "service/replication/leader_notices.h"
-#include "service/replication/wake_schedule.h"
 
 namespace clusterkit {
+
+// When the slots of a leader are to be woken.
+//
+// The state machine owns these times, and keeps them with its data. This is only an index of its
+// answers, so nothing here has to be saved, copied or moved.
+//
+// Thread-compatible.
+class WakeSchedule {
+ public:
+  void Set(SlotId slot, absl::Time time) {
+    if (empty() && time == absl::InfiniteFuture()) return;
+    if (const auto known = times_.find(slot); known != times_.end()) {
+      if (known->second == time) return;
+      by_time_.erase({known->second, slot});
+      times_.erase(known);
+    }
+    if (time == absl::InfiniteFuture()) return;
+    times_.emplace(slot, time);
+    by_time_.emplace(time, slot);
+  }
+
+  bool empty() const { return times_.empty(); }
+  absl::Time Of(SlotId slot) const { return times_.at(slot); }  // REQUIRES: the slot has a time.
+  bool IsDue(SlotId slot, absl::Time now) const {
+    const auto known = times_.find(slot);
+    return known != times_.end() && known->second <= now;
+  }
+  // The earliest first.
+  std::vector<SlotId> Due(absl::Time now) const {
+    std::vector<SlotId> due;
+    for (auto next = by_time_.begin(); next != by_time_.end() && next->first <= now; ++next)
+      due.push_back(next->second);
+    return due;
+  }
+
+ private:
+  absl::btree_map<SlotId, absl::Time> times_;
+  absl::btree_set<std::pair<absl::Time, SlotId>> by_time_;
+};
 
 // Times are those of log entries, in microseconds. Thread-compatible.
 class WakeUps {
@@ -30,7 +73,7 @@ class WakeUps {
   bool empty() const { return schedule_.empty() && !has_queued(); }
   bool IsDue(SlotId slot, uint64_t time);
   // The wake-up has failed, or must not be tried, so the slot is not due for a while.
-  void Rest(SlotId slot, uint64_t time);
+  void BackOff(SlotId slot, uint64_t time);
   // The log ends with a wake-up.
   void OnWritten() { last_entry_ = copy_.log().end().offset; }
   uint64_t last_entry() const { return last_entry_; }

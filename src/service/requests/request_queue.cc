@@ -49,7 +49,7 @@ void RequestQueue::Submit(Request&& request, Instant now) {
   // A program may make any number of fast requests in one go.
   if (awaits_turn_ && request.safety == Safety::kFast && IsFull(request)) {
     EndTurn();
-    turn_.Seize(now);
+    slice_.Seize(now);
     RetryHeld();
   }
   const bool full = IsFull(request);
@@ -66,13 +66,13 @@ void RequestQueue::Submit(Request&& request, Instant now) {
 }
 
 bool RequestQueue::HasTurn(Instant now) {
-  awaits_turn_ = awaits_turn_ || !turn_.Take(now) || (turn_ends_ && now >= *turn_ends_);
+  awaits_turn_ = awaits_turn_ || !slice_.Take(now) || (turn_ends_ && now >= *turn_ends_);
   return !awaits_turn_;
 }
 
 // A turn begins with a request that was taken, so those that have to wait use up no turn.
 void RequestQueue::OnTaken(Instant began) {
-  if (!turn_ends_) turn_ends_ = began + Turn::kForRequests;
+  if (!turn_ends_) turn_ends_ = began + TimeSlice::kForRequests;
 }
 
 bool RequestQueue::TryAtAnyCopy(Request& request, Instant now) {
@@ -89,7 +89,7 @@ bool RequestQueue::Try(Request& request, Instant now) {
   if (!context_.started()) return false;
   if (const auto& latest = context_.control().assignment(); latest != assigned_) assigned_ = latest;
   const ShardAssignment* assigned = assigned_.get();
-  const bool open = assigned->open;
+  const bool open = assigned->primary_alive;
   const bool owned = assigned->slots.Contains(request.slot);
   // This copy may be able to answer in the next turn.
   if (request.As<ReplicaRead>() != nullptr && awaits_turn_) return false;
@@ -161,7 +161,7 @@ void RequestQueue::RetryHeld() {
     return awaits_turn_ ||
            (lacked_room_ && shard_.leader() != nullptr && !shard_.leader()->HasRoom());
   });
-  if (held_.size() < before && (lacked_room_ || awaits_turn_)) moved_at_ = context_.Now();
+  if (held_.size() < before && (lacked_room_ || awaits_turn_)) last_progress_at_ = context_.Now();
   ShareBytes();
 }
 

@@ -1,4 +1,11 @@
-// Requests of clients until they are executed: limits, routing, and waiting for a leader.
+// Requests: from their arrival at a shard until they are answered.
+//
+// A request may come too early: while the shard has no leader, while its slot moves, or while too
+// many writes are uncommitted. Refusing it would turn each short failover into errors for the
+// clients. So RequestQueue holds such a request for a bounded time, and tries it again when the
+// shard's state changes. It redirects a request that belongs to another node. After the execution,
+// Replies holds the answer to a safe request until the commit index has passed what the request
+// wrote or read.
 
 #ifndef CLUSTERKIT_SRC_SERVICE_REQUESTS_REQUEST_QUEUE_H_
 #define CLUSTERKIT_SRC_SERVICE_REQUESTS_REQUEST_QUEUE_H_
@@ -20,8 +27,8 @@ class RequestQueue {
  public:
   // All arguments must outlive this object.
   RequestQueue(const ServiceContext& context, ShardReplica& shard, Replies& replies,
-               ShardTurn& turn)
-      : context_(context), shard_(shard), replies_(replies), turn_(turn) {}
+               ShardTimeSlice& slice)
+      : context_(context), shard_(shard), replies_(replies), slice_(slice) {}
 
   ~RequestQueue() { context_.process().waiting_bytes -= shared_bytes_; }
 
@@ -38,13 +45,13 @@ class RequestQueue {
   void RefuseAll();
   // A held request has found the leader without room for writes.
   bool lacked_room() const { return lacked_room_; }
-  Instant moved_at() const { return moved_at_; }
+  Instant moved_at() const { return last_progress_at_; }
   // Requests are executed for Turn::kForRequests at a time, so that many slow ones keep the loop
   // from neither its peers nor other shards. The others are held for the next turn.
   bool awaits_turn() const { return awaits_turn_; }
   void EndTurn() {
     turn_ends_.reset();
-    turn_.End();
+    slice_.End();
   }
   size_t held() const { return held_.size() + gathered_.size(); }
 
@@ -56,7 +63,9 @@ class RequestQueue {
   void OnTaken(Instant began);
   bool IsFull(const Request& request);
   // Requests wait behind others that are being executed, and not for a fault to end.
-  bool IsCrowded(Instant now) const { return now - moved_at_ < context_.options().patience / 2; }
+  bool IsCrowded(Instant now) const {
+    return now - last_progress_at_ < context_.options().patience / 2;
+  }
   // Returns the bytes that wait in this shard, and has the process count them.
   size_t ShareBytes();
   void Refuse(Request& request, std::string why);
@@ -64,7 +73,7 @@ class RequestQueue {
   const ServiceContext& context_;
   ShardReplica& shard_;
   Replies& replies_;
-  ShardTurn& turn_;
+  ShardTimeSlice& slice_;
   std::shared_ptr<const ShardAssignment> assigned_;  // Of the last request.
   std::vector<Request> gathered_;                    // Later than all that are held.
   size_t gathered_bytes_ = 0;
@@ -73,7 +82,8 @@ class RequestQueue {
   bool lacked_room_ = false;
   std::optional<Instant> turn_ends_;  // Empty: the next request begins a turn.
   bool awaits_turn_ = false;
-  Instant moved_at_ = Instant::InfinitePast();  // Some held requests were taken, and others not.
+  Instant last_progress_at_ =
+      Instant::InfinitePast();  // Some held requests were taken, and others not.
 };
 
 }  // namespace clusterkit

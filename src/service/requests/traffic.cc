@@ -3,7 +3,7 @@
 #include <algorithm>
 #include <utility>
 
-#include "engine/placement/plan.h"
+#include "controller/placement/plan.h"
 
 namespace clusterkit {
 

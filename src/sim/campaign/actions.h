@@ -45,10 +45,9 @@
 
 #include "absl/status/status.h"
 #include "absl/status/statusor.h"
-#include "clusterkit/persistent_state.h"
 #include "clusterkit/sim/cluster.h"
-#include "clusterkit/sim/command.h"
 #include "clusterkit/sim/workload.h"
+#include "clusterkit/state_store.h"
 
 namespace clusterkit::sim {
 

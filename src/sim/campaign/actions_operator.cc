@@ -6,7 +6,7 @@
 #include "base/status_macros.h"
 #include "sim/campaign/actions.h"
 #include "sim/campaign/answer.h"
-#include "sim/campaign/record_care.h"
+#include "sim/campaign/metadata_care.h"
 
 namespace clusterkit::sim {
 namespace {

@@ -26,7 +26,7 @@
 #include "absl/strings/str_replace.h"
 #include "absl/strings/str_split.h"
 #include "clusterkit/sim/campaign.h"
-#include "clusterkit/sim/command.h"
+#include "clusterkit/sim/workload.h"
 #include "sim/campaign/minimise.h"
 #include "sim/checkers/checkers.h"
 #include "sim/pods/setup.h"

@@ -1,4 +1,4 @@
-#include "clusterkit/sim/command.h"
+#include "clusterkit/sim/workload.h"
 
 #include <algorithm>
 #include <utility>

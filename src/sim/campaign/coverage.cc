@@ -1,4 +1,4 @@
-#include "clusterkit/sim/coverage.h"
+#include "clusterkit/sim/campaign.h"
 
 #include <utility>
 #include <variant>

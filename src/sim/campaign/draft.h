@@ -10,7 +10,7 @@
 
 #include "absl/time/time.h"
 #include "clusterkit/random.h"
-#include "clusterkit/sim/fault_script.h"
+#include "clusterkit/sim/campaign.h"
 
 namespace clusterkit::sim {
 

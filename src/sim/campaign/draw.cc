@@ -6,7 +6,7 @@
 
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_join.h"
-#include "clusterkit/sim/fault_script.h"
+#include "clusterkit/sim/campaign.h"
 #include "sim/campaign/draft.h"
 
 namespace clusterkit::sim {

@@ -1,4 +1,4 @@
-#include "clusterkit/sim/fault_script.h"
+#include "clusterkit/sim/campaign.h"
 
 #include <algorithm>
 #include <optional>
@@ -10,7 +10,7 @@
 #include "absl/strings/str_format.h"
 #include "absl/strings/str_replace.h"
 #include "absl/strings/str_split.h"
-#include "clusterkit/sim/command.h"
+#include "clusterkit/sim/workload.h"
 #include "sim/campaign/former_words.h"
 #include "sim/campaign/syntax.h"
 #include "sim/pods/setup.h"

@@ -6,7 +6,7 @@
 
 #include <string>
 
-#include "clusterkit/sim/fault_script.h"
+#include "clusterkit/sim/campaign.h"
 
 namespace clusterkit::sim {
 

@@ -9,7 +9,7 @@
 #include "base/status_macros.h"
 #include "base/strings.h"
 #include "clusterkit/describe.h"
-#include "engine/record/note.h"
+#include "metadata/control_message.h"
 
 namespace clusterkit::sim {
 namespace {
@@ -96,8 +96,8 @@ bool MustStay(const NodeView& node, const ClusterView& view, const Cluster& clus
 
 // The node waits for the outcome of a switch to the record, which lost voters will not tell.
 bool IsSealed(const Cluster& cluster, const Name& name) {
-  const auto saved = record::DecodeSaved(cluster.DiskOf(name).value_or(PersistentState()).record);
-  return saved && saved->consensus && cluster.node(name).view()->record() == nullptr;
+  const auto saved = metadata::DecodeSaved(cluster.DiskOf(name).value_or(PersistentState()).record);
+  return saved && saved->raft && cluster.node(name).view()->record() == nullptr;
 }
 
 // A node that was given slots while it was alone has begun a cluster of its own, which the first
@@ -139,10 +139,13 @@ bool HasMajority(const Cluster& cluster, const std::set<Name>& clique, const Nam
                        [&](const Name& name) { return cluster.IdOf(name) == id; });
   };
   // A list of voters counts from when it is accepted.
-  const auto saved = record::DecodeSaved(cluster.DiskOf(member).value_or(PersistentState()).record);
-  if (saved && saved->consensus) {
-    const auto sits_here = [&](const record::Seat& seat) { return is_here(seat.node); };
-    if (!saved->consensus->accepted->voters.IsQuorum(sits_here)) return false;
+  const auto saved =
+      metadata::DecodeSaved(cluster.DiskOf(member).value_or(PersistentState()).record);
+  if (saved && saved->raft) {
+    const auto sits_here = [&](const metadata::MemberId& member_id) {
+      return is_here(member_id.node);
+    };
+    if (!saved->raft->accepted->voters.IsQuorum(sits_here)) return false;
   }
   int voting = 0;
   auto all = static_cast<int>(view->voters().size());
@@ -166,16 +169,17 @@ bool HasMajority(const Cluster& cluster, const std::set<Name>& clique, const Nam
 // Whether a voter is being swapped, and the clique lacks a majority of the former list or of the
 // next. A view shows only the next. The latest version decides, because the others must follow it.
 bool LacksQuorumOfSwap(const Cluster& cluster, const std::set<Name>& clique) {
-  std::shared_ptr<const record::Version> latest;
+  std::shared_ptr<const metadata::Version> latest;
   std::set<NodeId> here;
   for (const Name& name : clique) {
     here.insert(cluster.IdOf(name));
-    const auto saved = record::DecodeSaved(cluster.DiskOf(name).value_or(PersistentState()).record);
-    if (!saved || !saved->consensus) continue;
-    const auto& accepted = saved->consensus->accepted;
+    const auto saved =
+        metadata::DecodeSaved(cluster.DiskOf(name).value_or(PersistentState()).record);
+    if (!saved || !saved->raft) continue;
+    const auto& accepted = saved->raft->accepted;
     if (latest == nullptr || latest->stamp < accepted->stamp) latest = accepted;
   }
-  const auto sits_here = [&](const record::Seat& seat) { return here.contains(seat.node); };
+  const auto sits_here = [&](const metadata::MemberId& id) { return here.contains(id.node); };
   return latest != nullptr && latest->voters.swap && !latest->voters.IsQuorum(sits_here);
 }
 

@@ -10,9 +10,7 @@
 #include <set>
 #include <string>
 
-#include "clusterkit/sim/checker.h"
 #include "clusterkit/sim/cluster.h"
-#include "clusterkit/sim/command.h"
 #include "clusterkit/sim/workload.h"
 
 namespace clusterkit::sim {

@@ -3,7 +3,7 @@
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_format.h"
 #include "clusterkit/sim/campaign.h"
-#include "clusterkit/sim/command.h"
+#include "clusterkit/sim/workload.h"
 #include "sim/pods/setup.h"
 #include "sim/servers/setup.h"
 

@@ -11,13 +11,13 @@
 #include "clusterkit/describe.h"
 #include "clusterkit/random.h"
 #include "clusterkit/sim/campaign.h"
-#include "clusterkit/sim/command.h"
+#include "clusterkit/sim/workload.h"
 #include "sim/campaign/actions.h"
 #include "sim/campaign/drill.h"
 #include "sim/campaign/healing.h"
 #include "sim/campaign/known_limits.h"
 #include "sim/campaign/losses.h"
-#include "sim/campaign/record_care.h"
+#include "sim/campaign/metadata_care.h"
 #include "sim/campaign/setup.h"
 #include "sim/campaign/sleeps.h"
 #include "sim/campaign/strikes.h"
@@ -279,7 +279,7 @@ class Run {
       ExcuseReassigned(*slots);
       // A node that is given slots before it meets the cluster is a cluster of its own.
       const bool outside = cluster_.node(command.words()[0]).view()->record() == nullptr;
-      if (KeepsRecord(setup_) && outside) workload_->OnSlotsReassigned(*slots, "two clusters");
+      if (KeepsMetadata(setup_) && outside) workload_->OnSlotsReassigned(*slots, "two clusters");
     }
     // With safe writes nobody goes on without the latest data but by an operator's word. Who takes
     // over without votes may wait for one, too.
@@ -289,7 +289,7 @@ class Run {
   }
 
   void ExcuseReassigned(const SlotSet& slots) {
-    if (KeepsRecord(setup_)) workload_->OnSlotsReassigned(slots, kTaint);
+    if (KeepsMetadata(setup_)) workload_->OnSlotsReassigned(slots, kTaint);
   }
 
   void Arm(const std::string& line) {
@@ -341,13 +341,13 @@ class Run {
     }
     needs_repair_ = (needs_repair_ || OnlyOldCopiesAreLeft()) && !workload_->Unattended();
     for (int i = 0; i < kMostRepairs && !whole; ++i) {
-      if (LeadingMember(cluster_)) whole = CareForRecord();
+      if (LeadingMember(cluster_)) whole = CareForMetadata();
       if (LeadingMember(cluster_) || !needs_repair_) break;
       Trace("", absl::StrCat("# repair: ", std::string(CheckWhole(cluster_).message())));
       result_.coverage.Count("action: repair");
       result_.repaired = true;
       const SlotSet given = Repair(cluster_, *workload_);
-      if (KeepsRecord(setup_)) workload_->OnSlotsReassigned(given, "all members lost");
+      if (KeepsMetadata(setup_)) workload_->OnSlotsReassigned(given, "all members lost");
       ExcuseReassigned(given);
       AdvanceTo(cluster_.now() + setup_.options.node_timeout);
       whole = AdvanceUntilWhole(result_.healing_bound);
@@ -357,7 +357,7 @@ class Run {
 
   // An operator recovers only what the script has destroyed: a majority of the voters, or all
   // in-sync copies of a shard.
-  bool CareForRecord() {
+  bool CareForMetadata() {
     for (int i = 0; i < kMostRepairs; ++i) {
       Trace("", absl::StrCat("# not whole: ", std::string(CheckWhole(cluster_).message())));
       if (!harmed_ || workload_->Unattended()) return false;

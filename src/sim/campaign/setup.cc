@@ -39,10 +39,10 @@ absl::StatusOr<Setup> ReadSetup(const Command& line) {
 }
 
 bool ExcusesKnownDefects(const Setup& setup) {
-  return setup.accepts_known_defects && !KeepsRecord(setup);
+  return setup.accepts_known_defects && !KeepsMetadata(setup);
 }
 
-bool KeepsRecord(const Setup& setup) {
+bool KeepsMetadata(const Setup& setup) {
   return setup.options.safe_writes || setup.options.use_record;
 }
 

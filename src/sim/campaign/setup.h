@@ -8,7 +8,7 @@
 #include "absl/status/statusor.h"
 #include "clusterkit/options.h"
 #include "clusterkit/sim/cluster.h"
-#include "clusterkit/sim/command.h"
+#include "clusterkit/sim/workload.h"
 
 namespace clusterkit::sim {
 
@@ -28,7 +28,7 @@ absl::StatusOr<Setup> ReadSetup(const Command& line);
 // slot gets an owner without its data, and FORGET leaves two majorities. Every excuse that is named
 // "known defect: ..." depends on this.
 bool ExcusesKnownDefects(const Setup& setup);
-bool KeepsRecord(const Setup& setup);
+bool KeepsMetadata(const Setup& setup);
 
 }  // namespace clusterkit::sim
 

@@ -11,7 +11,7 @@
 
 #include "absl/time/time.h"
 #include "clusterkit/sim/cluster.h"
-#include "clusterkit/sim/command.h"
+#include "clusterkit/sim/workload.h"
 #include "clusterkit/time.h"
 
 namespace clusterkit::sim {

@@ -10,7 +10,7 @@
 #include "absl/strings/str_replace.h"
 #include "absl/strings/str_split.h"
 #include "base/check.h"
-#include "clusterkit/sim/command.h"
+#include "clusterkit/sim/workload.h"
 
 namespace clusterkit::sim {
 namespace {

@@ -12,8 +12,8 @@
 #include "absl/strings/strip.h"
 #include "base/status_macros.h"
 #include "clusterkit/message.h"
-#include "clusterkit/sim/command.h"
-#include "clusterkit/sim/fault_script.h"
+#include "clusterkit/sim/campaign.h"
+#include "clusterkit/sim/workload.h"
 #include "sim/campaign/actions.h"
 #include "sim/campaign/setup.h"
 

@@ -8,7 +8,7 @@
 #include "absl/status/status.h"
 #include "absl/status/statusor.h"
 #include "clusterkit/sim/cluster.h"
-#include "clusterkit/sim/command.h"
+#include "clusterkit/sim/workload.h"
 
 namespace clusterkit::sim {
 

@@ -42,7 +42,7 @@
 
 #include "absl/strings/str_cat.h"
 #include "clusterkit/describe.h"
-#include "engine/record/note.h"
+#include "metadata/control_message.h"
 #include "sim/checkers/restored_file.h"
 
 namespace clusterkit::sim {
@@ -61,7 +61,7 @@ absl::Duration Patience(const Options& options) {
 const std::string* NoteIn(const Message& message) {
   const auto* heartbeat = std::get_if<Heartbeat>(&message.body);
   if (heartbeat == nullptr || heartbeat->record.empty()) return nullptr;
-  return record::IsProbe(heartbeat->record) ? nullptr : &heartbeat->record;
+  return metadata::IsProbe(heartbeat->record) ? nullptr : &heartbeat->record;
 }
 
 }  // namespace
@@ -253,7 +253,7 @@ void Checkers::OnSent(const Cluster::TracedFrame& traced) {
   const NodeId& sender = message->header.sender;
   durable.OnHeader(message->header);
   if (const std::string* note = NoteIn(*message))
-    fail.OnNoteSent(sender, *note, cluster_->LocalNow(traced.from));
+    fail.OnMessageSent(sender, *note, cluster_->LocalNow(traced.from));
   if (const auto* request = std::get_if<FailoverAuthRequest>(&message->body)) {
     durable.OnRequest(sender, request->epoch);
     lease.OnRequest(sender, request->epoch, request->round,
@@ -289,14 +289,14 @@ void Checkers::OnDelivered(const Cluster::TracedFrame& traced) {
   const Instant now = cluster_->LocalNow(traced.to);
   const auto* final_word = std::get_if<ProgressReport>(&message->body);
   const auto* heartbeat = std::get_if<Heartbeat>(&message->body);
-  if (heartbeat == nullptr || !record::IsProbe(heartbeat->record)) {
+  if (heartbeat == nullptr || !metadata::IsProbe(heartbeat->record)) {
     freshest.OnProgress(receiver, header.sender, header.progress,
                         final_word != nullptr && final_word->final
                             ? std::optional<NodeId>(final_word->primary)
                             : std::nullopt);
   }
   if (const std::string* note = NoteIn(*message)) {
-    fail.OnNoteHeard(receiver, header.sender, *note,
+    fail.OnMessageHeard(receiver, header.sender, *note,
                      cluster_->node(traced.to).options().ReportValidity(), now);
   }
   if (heartbeat != nullptr) {
@@ -308,8 +308,8 @@ void Checkers::OnDelivered(const Cluster::TracedFrame& traced) {
     for (const GossipEntry& entry : heartbeat->gossip) {
       fail.OnReport(receiver, header.sender, entry.id, entry.health != Health::kOnline, now);
     }
-    const std::optional<record::Probe> probe = record::DecodeProbe(heartbeat->record);
-    if (probe && probe->kind == record::Probe::Kind::kVerdict) {
+    const std::optional<metadata::Probe> probe = metadata::DecodeProbe(heartbeat->record);
+    if (probe && probe->kind == metadata::Probe::Kind::kVerdict) {
       for (const NodeId& subject : probe->subjects)
         fail.OnVerdict(receiver, header.sender, subject, now);
     }

@@ -27,10 +27,9 @@
 #include "clusterkit/event.h"
 #include "clusterkit/message.h"
 #include "clusterkit/options.h"
-#include "clusterkit/persistent_state.h"
-#include "clusterkit/sim/checker.h"
 #include "clusterkit/sim/cluster.h"
-#include "clusterkit/sim/command.h"
+#include "clusterkit/sim/workload.h"
+#include "clusterkit/state_store.h"
 #include "clusterkit/time.h"
 #include "clusterkit/types.h"
 
@@ -145,8 +144,8 @@ class FailNeedsMajority : public Checker {
   // The node has ceased to at `decided`, and tells so only now.
   void OnCleared(const NodeId& observer, const NodeId& subject, Instant decided, Instant now);
   // Any note about the record may hold a bulletin. No two notes have the same bytes.
-  void OnNoteSent(const NodeId& sender, std::string_view note, Instant now);
-  void OnNoteHeard(const NodeId& observer, const NodeId& sender, std::string_view note,
+  void OnMessageSent(const NodeId& sender, std::string_view note, Instant now);
+  void OnMessageHeard(const NodeId& observer, const NodeId& sender, std::string_view note,
                    absl::Duration validity, Instant now);
   static bool Proves(const std::set<NodeId>& reporters,
                      const std::vector<std::vector<NodeId>>& electorates);

@@ -4,7 +4,7 @@
 #include <memory>
 #include <optional>
 
-#include "engine/record/note.h"
+#include "metadata/control_message.h"
 
 namespace clusterkit::sim {
 namespace {
@@ -30,9 +30,9 @@ NodeRecord SelfIn(const PersistentState& state) {
   return self == state.nodes.end() ? NodeRecord() : *self;
 }
 
-std::shared_ptr<const record::Content> AcceptedIn(const PersistentState& state) {
-  const std::optional<record::Saved> saved = record::DecodeSaved(state.record);
-  return saved && saved->consensus ? saved->consensus->accepted->content : nullptr;
+std::shared_ptr<const metadata::Content> AcceptedIn(const PersistentState& state) {
+  const std::optional<metadata::Saved> saved = metadata::DecodeSaved(state.record);
+  return saved && saved->raft ? saved->raft->accepted->content : nullptr;
 }
 
 }  // namespace
@@ -41,13 +41,13 @@ std::vector<std::pair<ShardId, Epoch>> ElectionsLost(const PersistentState& last
                                                      const PersistentState& restored,
                                                      uint64_t disk_identity) {
   std::vector<std::pair<ShardId, Epoch>> lost;
-  const std::optional<record::Saved> saved = record::DecodeSaved(restored.record);
+  const std::optional<metadata::Saved> saved = metadata::DecodeSaved(restored.record);
   if (!saved || saved->store != disk_identity) return lost;
   const auto held = AcceptedIn(last), kept = AcceptedIn(restored);
   if (held == nullptr || kept == nullptr) return lost;
-  for (const record::Row& row : held->rows) {
-    const record::Row* before = kept->Find(row.shard);
-    if (before != nullptr && before->term < row.term) lost.emplace_back(row.shard, row.term);
+  for (const metadata::ShardDescriptor& shard : held->shards) {
+    const metadata::ShardDescriptor* before = kept->Find(shard.id);
+    if (before != nullptr && before->term < shard.term) lost.emplace_back(shard.id, shard.term);
   }
   return lost;
 }

@@ -7,8 +7,8 @@
 #include <utility>
 #include <vector>
 
-#include "clusterkit/persistent_state.h"
 #include "clusterkit/slot.h"
+#include "clusterkit/state_store.h"
 #include "clusterkit/types.h"
 
 namespace clusterkit::sim {

@@ -4,7 +4,7 @@
 #include <tuple>
 
 #include "absl/strings/str_cat.h"
-#include "model/slot_sets.h"
+#include "slots/slot_sets.h"
 
 namespace clusterkit::sim {
 namespace {

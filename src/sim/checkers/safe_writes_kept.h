@@ -10,7 +10,7 @@
 #include <tuple>
 #include <vector>
 
-#include "clusterkit/copy_set.h"
+#include "clusterkit/cluster_view.h"
 #include "clusterkit/slot.h"
 #include "clusterkit/types.h"
 #include "sim/checkers/checkers.h"

@@ -90,7 +90,7 @@ void FailNeedsMajority::OnCleared(const NodeId& observer, const NodeId& subject,
   if (found != held.end() && found->second.renewed <= decided) found->second.until = now;
 }
 
-void FailNeedsMajority::OnNoteSent(const NodeId& sender, std::string_view note, Instant now) {
+void FailNeedsMajority::OnMessageSent(const NodeId& sender, std::string_view note, Instant now) {
   auto& held = heard_[sender].held;
   std::erase_if(held, [&](const auto& entry) { return entry.second.until < now; });
   Sent& sent = under_way_[std::hash<std::string_view>()(note)] = {{}, now};
@@ -98,7 +98,7 @@ void FailNeedsMajority::OnNoteSent(const NodeId& sender, std::string_view note, 
 }
 
 // A node cannot read each bulletin at once, so a FAIL outlasts its end at the sender for a while.
-void FailNeedsMajority::OnNoteHeard(const NodeId& observer, const NodeId& sender,
+void FailNeedsMajority::OnMessageHeard(const NodeId& observer, const NodeId& sender,
                                     std::string_view note, absl::Duration validity, Instant now) {
   std::map<NodeId, Instant>& told = heard_[observer].told[sender];
   for (auto& [subject, denied_since] : told) denied_since = std::min(denied_since, now);

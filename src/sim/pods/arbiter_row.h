@@ -9,7 +9,7 @@
 #include <string_view>
 #include <vector>
 
-#include "clusterkit/ownership.h"
+#include "clusterkit/group_worker.h"
 #include "sim/pods/world.h"
 
 namespace clusterkit::sim {

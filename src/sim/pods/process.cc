@@ -6,7 +6,7 @@
 #include <vector>
 
 #include "absl/strings/str_cat.h"
-#include "server_core/settings.h"
+#include "process/core/settings.h"
 
 namespace clusterkit::sim {
 
@@ -29,20 +29,22 @@ PodProcess::PodProcess(PodWorld& world, Pod& pod, Ownership handlers, std::funct
     : world_(world),
       pod_(pod),
       options_(OptionsOfPod(world.setup(), pod)),
-      data_{.group = std::move(handlers)},
-      core_(options_, data_, Ports(std::move(on_exit))) {
+      ownership_(std::move(handlers)),
+      job_(options_, ownership_,
+           {[this] { return pod_.machine->clock().Now(); },
+            [this] { return world_.WallClock(pod_); }}),
+      core_(options_, job_, Ports(std::move(on_exit))) {
   options_.service.on_notice = [this](const absl::Status& notice) {
     world_.Trace(pod_.name, std::string(notice.message()));
   };
 }
 
-ServerCore::Ports PodProcess::Ports(std::function<void()> on_exit) {
-  ServerCore::Ports ports;
-  ports.service.now = [this] { return pod_.machine->clock().Now(); };
-  ports.service.post = [this](std::function<void()> then) {
+ProcessCore::Ports PodProcess::Ports(std::function<void()> on_exit) {
+  ProcessCore::Ports ports;
+  ports.now = [this] { return pod_.machine->clock().Now(); };
+  ports.post = [this](std::function<void()> then) {
     pod_.machine->After(absl::ZeroDuration(), std::move(then));
   };
-  ports.service.wall_clock = [this] { return world_.WallClock(pod_); };
   ports.clients = &port_;
   // The loop finishes its turn first.
   ports.exit = [this, on_exit = std::move(on_exit)] {
@@ -55,8 +57,7 @@ void PodProcess::Start() {
   if (pod_.worker != nullptr) pod_.worker->group() = pod_.Member();
   Service::Seeds seeds = SeedsOf(options_);
   seeds.look_up = std::bind_front(&PodProcess::LookUp, this);
-  const absl::Status status =
-      core_.Start(pod_.machine->node(), std::move(seeds), [] { return uint16_t{0}; });
+  const absl::Status status = core_.Start(*pod_.machine->node(), std::move(seeds));
   if (status.ok()) return Tick();
   world_.Break("members-run", absl::StrCat(pod_.name, " does not start: ", status.message()));
 }
@@ -71,7 +72,7 @@ void PodProcess::LookUp(const Endpoint& seed, const Service::Seeds::Found& found
 }
 
 void PodProcess::Tick() {
-  pod_.machine->After(core_.tick_interval(), [this] {
+  pod_.machine->After(job_.tick_interval(), [this] {
     core_.Tick().IgnoreError();  // Only a state machine fails.
     Tick();
   });

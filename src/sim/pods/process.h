@@ -6,7 +6,8 @@
 #include <functional>
 #include <string_view>
 
-#include "server_core/server_core.h"
+#include "process/core/group_job.h"
+#include "process/core/process_core.h"
 #include "sim/pods/world.h"
 
 namespace clusterkit::sim {
@@ -35,16 +36,17 @@ class PodProcess final : public Observer {
     void Close(LinkId /*link*/) override {}
   };
 
-  ServerCore::Ports Ports(std::function<void()> on_exit);
+  ProcessCore::Ports Ports(std::function<void()> on_exit);
   void LookUp(const Endpoint& seed, const Service::Seeds::Found& found);
   void Tick();
 
   PodWorld& world_;
   Pod& pod_;
   ServerOptions options_;
-  const ServerData data_;
+  const Ownership ownership_;
   UnusedPort port_;
-  ServerCore core_;
+  GroupJob job_;
+  ProcessCore core_;
 };
 
 }  // namespace clusterkit::sim

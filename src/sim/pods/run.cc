@@ -9,7 +9,7 @@
 #include <vector>
 
 #include "absl/strings/str_cat.h"
-#include "server_core/settings.h"
+#include "process/core/settings.h"
 #include "sim/pods/setup.h"
 #include "sim/pods/stage.h"
 
@@ -236,7 +236,7 @@ bool PodRun::IsOver(Application& app) {
   }
   // A member that has lost its slots often gets none for sixteen node timeouts.
   const absl::Duration limit =
-      2 * StopWatch::kBound + 16 * world_.node_timeout() +
+      2 * LivenessChecker::kBound + 16 * world_.node_timeout() +
       std::max(setup_.release_timeout - GrantHandlers().release_timeout, absl::ZeroDuration());
   if (!why.empty() && calm > limit) {
     // While all pods yield, no slot is expected to have an owner, so a stop shows only here.
@@ -255,7 +255,7 @@ void PodRun::Play(const std::vector<FaultScript::Step>& steps) {
     last_step_ = std::max(last_step_, Instant{step.at});
   }
   for (bool over = false, ended = false; !over && !stage_.broken();) {
-    if (world_.now() < last_step_ + StopWatch::kBound) {
+    if (world_.now() < last_step_ + LivenessChecker::kBound) {
       if (clients_.between_turns) clients_.between_turns();
     } else if (!std::exchange(ended, true) && clients_.at_end) {
       clients_.at_end();
@@ -267,7 +267,7 @@ void PodRun::Play(const std::vector<FaultScript::Step>& steps) {
   if (!stage_.broken()) {
     for (Application& app : apps_) app.configs.CheckKept();
   }
-  result_.healing_bound = StopWatch::kBound;
+  result_.healing_bound = LivenessChecker::kBound;
   result_.length = world_.now().since_origin;
 }
 

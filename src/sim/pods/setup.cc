@@ -7,7 +7,7 @@
 #include "absl/strings/str_join.h"
 #include "absl/strings/str_replace.h"
 #include "base/status_macros.h"
-#include "clusterkit/ownership.h"
+#include "clusterkit/group_worker.h"
 #include "sim/campaign/syntax.h"
 
 namespace clusterkit::sim {

@@ -10,10 +10,10 @@
 
 #include "absl/status/statusor.h"
 #include "absl/time/time.h"
-#include "clusterkit/grant.h"
+#include "clusterkit/group_handle.h"
 #include "clusterkit/sim/campaign.h"
 #include "clusterkit/sim/cluster.h"
-#include "clusterkit/sim/command.h"
+#include "clusterkit/sim/workload.h"
 
 namespace clusterkit::sim {
 

@@ -46,7 +46,7 @@ Ownership WatchedHandlers(Application& app, Pod& pod, GroupWorker* worker) {
 
 }  // namespace
 
-Application::Application(PodWorld& world, int app, GroupWatch& groups)
+Application::Application(PodWorld& world, int app, GroupChecker& groups)
     : number(app),
       row(world),
       owners(world, app, groups),
@@ -56,7 +56,7 @@ Application::Application(PodWorld& world, int app, GroupWatch& groups)
       configs(world, app),
       stops(world, app, owners, shares),
       orchestrator(world, app,
-                   {std::bind_front(&ShareWatch::IsReady, &shares), [this](const Pod& pod) {
+                   {std::bind_front(&ShareChecker::IsReady, &shares), [this](const Pod& pod) {
                       owners.OnFault();
                       stops.OnDeath(pod);
                     }}) {}
@@ -117,7 +117,7 @@ void PodStage::OrderBootstrap(const Application& app) {
   if (!setup_.manual || setup_.arbiter) return;
   const std::vector<Pod*>& pods = world_.Living(app.number);
   const auto knows_group = [](const Pod* pod) {
-    return pod->Metadata() != nullptr || pod->Saved().value_or(record::Saved()).consensus;
+    return pod->Metadata() != nullptr || pod->Saved().value_or(metadata::Saved()).raft;
   };
   const auto awake = std::ranges::find_if(pods, &Pod::IsAwake);
   if (awake == pods.end() || std::ranges::any_of(pods, knows_group)) return;

@@ -11,27 +11,27 @@
 
 #include "clusterkit/group_worker.h"
 #include "sim/pods/arbiter_row.h"
-#include "sim/pods/config_watch.h"
-#include "sim/pods/guard_watch.h"
+#include "sim/pods/config_checker.h"
+#include "sim/pods/guard_checker.h"
+#include "sim/pods/liveness_checker.h"
 #include "sim/pods/orchestrator.h"
-#include "sim/pods/roster_watch.h"
-#include "sim/pods/share_watch.h"
-#include "sim/pods/stop_watch.h"
+#include "sim/pods/roster_checker.h"
+#include "sim/pods/share_checker.h"
 
 namespace clusterkit::sim {
 
 // A Deployment, its row, and the checkers of both.
 struct Application {
-  Application(PodWorld& world, int app, GroupWatch& groups);
+  Application(PodWorld& world, int app, GroupChecker& groups);
 
   const int number;
   ArbiterRow row;
-  OwnerWatch owners;
-  ShareWatch shares;
-  GuardWatch guards;
-  RosterWatch rosters;
-  ConfigWatch configs;
-  StopWatch stops;
+  OwnerChecker owners;
+  ShareChecker shares;
+  GuardChecker guards;
+  RosterChecker rosters;
+  ConfigChecker configs;
+  LivenessChecker stops;
   Orchestrator orchestrator;
 };
 
@@ -72,7 +72,7 @@ class PodStage {
   std::vector<std::unique_ptr<GroupWorker>> workers_;
   RunResult result_;
   PodWorld world_;
-  GroupWatch groups_{world_};
+  GroupChecker groups_{world_};
   std::array<Application, kApplications> apps_{Application(world_, 0, groups_),
                                                Application(world_, 1, groups_)};
   Instant turn_ends_;

@@ -6,8 +6,8 @@
 #include "absl/strings/str_cat.h"
 #include "base/guarded.h"
 #include "base/status_macros.h"
-#include "clusterkit/ownership.h"
-#include "node/grants/grant_desk.h"
+#include "clusterkit/group_worker.h"
+#include "group/grant_dispatcher.h"
 
 namespace clusterkit::sim {
 

@@ -7,7 +7,7 @@
 #include "absl/strings/str_format.h"
 #include "clusterkit/describe.h"
 #include "clusterkit/wire/protobuf_codec.h"
-#include "server_core/settings.h"
+#include "process/core/settings.h"
 #include "sim/addresses.h"
 #include "sim/pods/process.h"
 
@@ -18,12 +18,12 @@ constexpr absl::Duration kWallAtOrigin = absl::Seconds(1'700'000'000);
 
 }  // namespace
 
-std::optional<record::Saved> Pod::Saved() const {
+std::optional<metadata::Saved> Pod::Saved() const {
   const absl::StatusOr<PersistentState> state = machine->disk().Load();
-  return state.ok() ? record::DecodeSaved(state->record) : std::nullopt;
+  return state.ok() ? metadata::DecodeSaved(state->record) : std::nullopt;
 }
 
-std::shared_ptr<const record::Hosting> Pod::Metadata() const {
+std::shared_ptr<const metadata::Hosting> Pod::Metadata() const {
   if (!Runs()) return nullptr;
   const std::shared_ptr<const ClusterView> view = machine->node()->view();
   return view->record() != nullptr ? view->record()->hosting : nullptr;

@@ -14,8 +14,8 @@
 #include <vector>
 
 #include "clusterkit/group_worker.h"
-#include "engine/hosted/hosting.h"
-#include "engine/record/note.h"
+#include "metadata/control_message.h"
+#include "metadata/hosting.h"
 #include "sim/machine.h"
 #include "sim/pods/setup.h"
 
@@ -35,9 +35,9 @@ struct Pod {
   bool IsAwake() const { return Runs() && !machine->paused(); }
   GroupHandle Member() const { return Runs() ? machine->node()->group() : GroupHandle(); }
   // The cluster metadata that its process goes by. Null: there is none, or no process.
-  std::shared_ptr<const record::Hosting> Metadata() const;
+  std::shared_ptr<const metadata::Hosting> Metadata() const;
   // What its disk holds of the cluster metadata. Empty: nothing.
-  std::optional<record::Saved> Saved() const;
+  std::optional<metadata::Saved> Saved() const;
 
   size_t number = 0;  // Counts the pods of both applications, from 0.
   int app = 0;

@@ -6,7 +6,7 @@
 #include "absl/strings/numbers.h"
 #include "absl/strings/str_format.h"
 #include "clusterkit/describe.h"
-#include "server_core/settings.h"
+#include "process/core/settings.h"
 #include "sim/addresses.h"
 #include "sim/servers/server.h"
 
@@ -85,6 +85,7 @@ std::vector<Name> Deployment::Running() const {
   return names;
 }
 
+DataService* Deployment::data(const Name& name) const { return servers_.at(name)->data(); }
 Service& Deployment::service(const Name& name) const { return servers_.at(name)->service(); }
 
 std::optional<uint64_t> Deployment::TokenFor(const Name& name, SlotId slot) const {

@@ -1,4 +1,4 @@
-// Simulated machines that run servers: a ServerCore each, on the ports of a Cluster.
+// Simulated machines that run servers: a ProcessCore each, on the ports of a Cluster.
 
 #ifndef CLUSTERKIT_SRC_SIM_SERVERS_DEPLOYMENT_H_
 #define CLUSTERKIT_SRC_SIM_SERVERS_DEPLOYMENT_H_
@@ -10,10 +10,32 @@
 #include <string>
 #include <vector>
 
+#include "clusterkit/server/server.h"
 #include "clusterkit/sim/cluster.h"
-#include "sim/servers/site.h"
+#include "process/core/process_job.h"
+#include "sim/servers/volume.h"
 
 namespace clusterkit::sim {
+
+// One simulated machine of a service: all that outlasts its processes, beside its state file.
+
+struct Site {
+  Site(ServerOptions options, MakeMachines make, bool on_disk, uint64_t seed)
+      : options(std::move(options)), volume(std::move(make), on_disk, faults, seed) {}
+
+  // Of its next process, but for `node`, `zone` and the copies, which hold from the first start.
+  // The host of a seed is the name of a machine, or Deployment::kAll.
+  ServerOptions options;
+  bool listed = true;  // False: only this machine finds an address for its name.
+  ServiceFaults faults;
+  absl::Duration wall_error;
+  Volume volume;
+  decltype(Service::Ports::run_together) run_together;
+  Service::CallWatch* calls = nullptr;
+
+  std::string notices;  // One on each line, with the node's warnings.
+  int asides = 0;       // Calls of Service::Ports::run_aside.
+};
 
 class SimulatedServer;
 
@@ -43,8 +65,9 @@ class Deployment {
   Site& site(const Name& name) { return sites_.at(name); }
   // Whether a process runs there and has started its service. It may be paused.
   bool Serves(const Name& name) const;
-  std::vector<Name> Running() const;         // The machines of which that holds.
-  Service& service(const Name& name) const;  // REQUIRES: Serves(name).
+  std::vector<Name> Running() const;          // The machines of which that holds.
+  DataService* data(const Name& name) const;  // REQUIRES: Serves(name).
+  Service& service(const Name& name) const;   // REQUIRES: Serves(name).
   std::optional<uint64_t> TokenFor(const Name& name, SlotId slot) const;  // Likewise.
   // The machine on which this node has run, or an empty name.
   Name MachineOf(const NodeId& id) const;

@@ -7,7 +7,7 @@
 #include <string>
 #include <vector>
 
-#include "clusterkit/sim/command.h"
+#include "clusterkit/sim/workload.h"
 #include "sim/servers/faults.h"
 #include "sim/servers/load.h"
 #include "sim/servers/operator.h"

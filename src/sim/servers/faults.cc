@@ -1,9 +1,14 @@
 #include "sim/servers/faults.h"
 
 #include <algorithm>
+#include <memory>
+#include <string>
 #include <utility>
 
+#include "clusterkit/service/report.h"
+#include "service/storage/bookmark.h"
 #include "sim/addresses.h"
+#include "sim/servers/rest.h"
 
 namespace clusterkit::sim {
 namespace {
@@ -241,6 +246,151 @@ std::set<Name> Faults::Down() const {
     if (!all_.cluster.Running(name) || all_.cluster.Paused(name)) down.insert(name);
   }
   return down;
+}
+
+// --- Allowance -----------------------------------------------------------------------------------
+
+void Allowance::Watch(bool calm) {
+  if (!calm || removing_ || !WhyNotWhole(all_).empty()) return whole_since_.reset();
+  whole_since_ = whole_since_.value_or(all_.cluster.now());
+  if (Steady()) hidden_loss_ = false;
+}
+
+bool Allowance::Steady() const {
+  return whole_since_ && all_.cluster.now() - *whole_since_ >= absl::Seconds(1);
+}
+
+Name Allowance::Keeper(const NodeId& id) const {
+  return lost_.contains(id) ? Name() : all_.MachineOf(id);
+}
+
+void Allowance::OnLost(const Name& name) {
+  lost_.insert(all_.cluster.IdOf(name));
+  whole_since_.reset();
+}
+
+// The metadata goes on naming a copy that a snapshot is replacing, while no other set has enough.
+bool Allowance::IsIntact(const CopyId& copy, const metadata::ShardDescriptor& descriptor,
+                         const metadata::Content& content) const {
+  const Name name = Keeper(MetadataChecker::HolderOf(copy.node, descriptor, content));
+  if (name.empty()) return false;
+  // Data in memory has no bookmark, so its process has to tell.
+  if (!all_.on_disk() && all_.Serves(name)) {
+    return std::ranges::none_of(all_.service(name).Report().shards, [&](const auto& shard) {
+      return shard.placed.id == descriptor.id && shard.lost_here;
+    });
+  }
+  const auto& stored = all_.site(name).volume.shards;
+  const auto disk = stored.find(descriptor.id);
+  if (disk == stored.end()) return true;
+  const std::string text = disk->second->Bookmark();
+  const absl::StatusOr<DecodedBookmark> bookmark = DecodeBookmark(text);
+  return bookmark.ok() && bookmark->fields.copy == copy.number;
+}
+
+bool Allowance::SurvivesLoss(const metadata::Version& version) const {
+  const metadata::Content& content = *version.content;
+  const auto kept = [this](const metadata::MemberId& voter) { return !Keeper(voter.node).empty(); };
+  if (version.voters.size() < 3 || !std::ranges::all_of(version.voters, kept)) return false;
+  return content.decides() &&
+         std::ranges::all_of(content.shards, [&](const metadata::ShardDescriptor& shard) {
+           if (content.group || !content.HasData(shard)) return true;
+           const auto is_kept = [&](const CopyId& copy) { return IsIntact(copy, shard, content); };
+           // A set that is open has had no safe write, and its first one may be on its way.
+           if (shard.in_sync.open())
+             return content.IsHosted(shard.primary) && shard.most_copies >= 2 && lost_.empty();
+           // The last of two copies waits for an operator if it restarts.
+           const size_t needed = restarts_ && content.IsHosted(shard.primary) ? 3 : 2;
+           return shard.in_sync.members.size() >= needed &&
+                  std::ranges::all_of(shard.in_sync.members, is_kept);
+         });
+}
+
+bool Allowance::MayLose() const {
+  const std::vector<metadata::VersionPtr> versions = record_.Possible();
+  if (versions.empty()) return lost_.empty() && all_.cluster.names().size() >= 3;
+  return !hidden_loss_ && std::ranges::all_of(versions, [this](const auto& version) {
+    return SurvivesLoss(*version);
+  });
+}
+
+bool Allowance::ServesWithout(const metadata::Version& version, const std::set<Name>& broken,
+                              bool all_down) const {
+  const metadata::Content& content = *version.content;
+  const auto healed = [&](const NodeId& id) {
+    return !Keeper(id).empty() && !broken.contains(Keeper(id));
+  };
+  const auto is_healed = [&](const metadata::MemberId& voter) { return healed(voter.node); };
+  if (!version.voters.IsQuorum(is_healed)) return false;
+  std::vector<Name> voters;
+  for (const metadata::MemberId& voter : version.voters) {
+    if (is_healed(voter)) voters.push_back(Keeper(voter.node));
+  }
+  if (content.group) return true;
+  if (content.Owned().Count() < kSlotCount) return false;
+  const ServerOptions& options = all_.site(all_.cluster.names().front()).options;
+  const auto suffice = [&](const auto& machines) {
+    std::set<std::string> zones;
+    for (const Name& name : machines) zones.insert(all_.site(name).options.zone);
+    return std::ssize(machines) >= options.node.min_copies &&
+           std::ssize(zones) >= options.service.placement.min_zones;
+  };
+  return std::ranges::all_of(content.shards, [&](const metadata::ShardDescriptor& shard) {
+    if (!content.HasData(shard)) return true;
+    if (!content.IsHosted(shard.primary)) return false;  // The first shards have yet to be made.
+    std::set<Name> holders;
+    size_t in_sync = 0;
+    bool never_restarted = false;
+    for (const metadata::Member& member : content.hosted) {
+      const NodeId holder = MetadataChecker::HolderOf(member.id.node, shard, content);
+      if (member.shard != shard.id || member.leaving || !healed(holder)) continue;
+      holders.insert(Keeper(holder));
+      const auto named = std::ranges::find(shard.in_sync.members, member.id.node, &CopyId::node);
+      if (!shard.in_sync.open() &&
+          (named == shard.in_sync.members.end() || !IsIntact(*named, shard, content)))
+        continue;
+      ++in_sync;
+      never_restarted =
+          never_restarted || (starts_.at(Keeper(holder)) == 1 && all_.Serves(Keeper(holder)));
+    }
+    const bool vouched = never_restarted || 2 * in_sync > shard.in_sync.members.size();
+    return in_sync > 0 && vouched && (suffice(holders) || (all_down && suffice(voters)));
+  });
+}
+
+std::vector<metadata::VersionPtr> Allowance::WithLateSets(
+    std::vector<metadata::VersionPtr> versions, const std::set<Name>* led_by) const {
+  if (record_.newest() == nullptr) return versions;
+  for (metadata::VersionPtr& version : versions) {
+    auto content = std::make_shared<metadata::Content>(*version->content);
+    for (metadata::ShardDescriptor& shard : content->shards) {
+      const Name primary =
+          Keeper(MetadataChecker::HolderOf(shard.primary, shard, *version->content));
+      if (led_by != nullptr && !led_by->contains(primary)) continue;
+      const metadata::ShardDescriptor* later =
+          std::as_const(*record_.newest()->content).Find(shard.id);
+      if (later != nullptr && later->in_sync.term == shard.term) shard.in_sync = later->in_sync;
+    }
+    version = std::make_shared<metadata::Version>(
+        metadata::Version{version->cluster, version->stamp, version->voters, std::move(content)});
+  }
+  return versions;
+}
+
+std::set<Name> Allowance::MayStayBroken(std::vector<Name> wanted, const std::set<Name>& down,
+                                        const std::vector<metadata::VersionPtr>& versions) const {
+  if (hidden_loss_ || record_.newest() == nullptr) return {};
+  std::set<Name> broken;
+  for (Name& name : wanted) {
+    std::set<Name> more = broken;
+    more.insert(std::move(name));
+    const bool all_down = std::ranges::includes(down, more);
+    const auto serves = [&](const auto& version) {
+      return ServesWithout(*version, more, all_down);
+    };
+    if (std::ranges::all_of(versions, serves)) broken = std::move(more);
+  }
+  return broken;
 }
 
 }  // namespace clusterkit::sim

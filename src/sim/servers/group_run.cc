@@ -90,7 +90,7 @@ void GroupRun::ReportLoads() {
 // A member that could not leave returns when its fault ends.
 void GroupRun::OnWatch() {
   for (const Name& name : leaving_) {
-    const std::vector<record::VersionPtr> versions = record_.Possible();
+    const std::vector<metadata::VersionPtr> versions = record_.Possible();
     const auto lacks = [&](const auto& version) {
       return version->content->Find(cluster_.IdOf(name)) == nullptr;
     };

@@ -14,7 +14,7 @@
 
 #include "clusterkit/sim/servers.h"
 #include "sim/history.h"
-#include "sim/servers/record_watch.h"
+#include "sim/servers/metadata_checker.h"
 #include "sim/service_client.h"
 
 namespace clusterkit::sim {
@@ -37,7 +37,7 @@ class Load {
   using Counts = std::map<SlotId, Count>;
 
   // All references outlive this. `seeds` are for the clients.
-  Load(Deployment& all, const RecordWatch& record, const SimulatedService& service,
+  Load(Deployment& all, const MetadataChecker& record, const SimulatedService& service,
        const std::vector<Name>& seeds, Violations& violations);
 
   // From now on each of a few callers waits for up to `think` between its calls.
@@ -110,7 +110,7 @@ class Load {
              const std::string& what);
   void Judge(SlotId slot, Start start, const std::string& answer, const std::string& what);
 
-  // load_reads.cc
+  // --- Reads that wait, reads at replicas, pages and impatient writes ----------------------------
   void Hear(size_t client, SlotId slot, const std::string& answer);
   void ReadAround(size_t client, SlotId slot);
   void ReadAmidWrite(SlotId slot);
@@ -122,7 +122,7 @@ class Load {
   void ReadPages(SlotId first, int pages);
 
   Deployment& all_;
-  const RecordWatch& record_;
+  const MetadataChecker& record_;
   const SimulatedService& service_;
   Violations& violations_;
   Rng rng_;

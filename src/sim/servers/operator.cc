@@ -64,7 +64,7 @@ absl::StatusOr<Operator::Backup> Operator::BackUp(const ctl::Session& session) {
     }
     Backup backup;
   } sink;
-  CLUSTERKIT_ASSIGN_OR_RETURN(const ops::Overview overview, session.Look());
+  CLUSTERKIT_ASSIGN_OR_RETURN(const admin::Overview overview, session.Look());
   CLUSTERKIT_RETURN_IF_ERROR(ctl::FetchBackup(session, overview, sink));
   return std::move(sink.backup);
 }

@@ -9,7 +9,7 @@
 #include <string>
 #include <vector>
 
-#include "commands/commands.h"
+#include "admin/commands/commands.h"
 #include "sim/servers/deployment.h"
 
 namespace clusterkit::sim {

@@ -6,16 +6,16 @@
 
 #include "absl/strings/match.h"
 #include "absl/strings/str_cat.h"
-#include "engine/hosted/hosting.h"
+#include "metadata/hosting.h"
 #include "sim/ballast.h"
-#include "sim/servers/record_watch.h"
+#include "sim/servers/metadata_checker.h"
 #include "sim/slot_text.h"
 
 namespace clusterkit::sim {
 namespace {
 
 // As the first node that runs has it. Null: there is none.
-record::VersionPtr AppliedVersion(Deployment& all) {
+metadata::VersionPtr AppliedVersion(Deployment& all) {
   const std::vector<Name> running = all.Running();
   if (running.empty()) return nullptr;
   const std::shared_ptr<const ClusterView> view = all.cluster.node(running.front()).view();
@@ -90,18 +90,18 @@ std::string WhyHostedNotAtRest(Deployment& all, const std::vector<Name>& running
 }
 
 std::shared_ptr<StateMachine> MachineAt(Deployment& all, const NodeId& holder,
-                                        const record::Row& row) {
+                                        const metadata::ShardDescriptor& shard) {
   const Name name = RunsAt(all, holder);
   if (name.empty()) return nullptr;
-  return all.site(name).volume.Opened(row.shard);
+  return all.site(name).volume.Opened(shard.id);
 }
 
 }  // namespace
 
 std::string WhyNotWhole(Deployment& all) {
-  const record::VersionPtr version = AppliedVersion(all);
+  const metadata::VersionPtr version = AppliedVersion(all);
   if (version == nullptr) return "there is no record";
-  const record::Content& content = *version->content;
+  const metadata::Content& content = *version->content;
   for (const Name& name : all.Running()) {
     if (!content.group && !all.service(name).status().ready) return name + " is not ready";
     const std::shared_ptr<const ClusterView> view = all.cluster.node(name).view();
@@ -109,24 +109,24 @@ std::string WhyNotWhole(Deployment& all) {
     if (view->record()->version != version->stamp.number)
       return name + " has another version of the record";
   }
-  for (const record::Seat& voter : version->voters) {
-    if (content.Find(voter.node)->seat != voter) return "a voter has another life";
+  for (const metadata::MemberId& voter : version->voters) {
+    if (content.Find(voter.node)->id != voter) return "a voter has another life";
   }
   if (content.group) return "";
   if (content.hosted.empty()) return "there are no shards";
-  for (const record::Member& member : content.hosted) {
-    const record::Row& row = *content.Find(member.shard);
-    const Name name = RunsAt(all, RecordWatch::HolderOf(member.seat.node, row, content));
-    if (name.empty() || !content.HasData(row)) continue;
-    if (row.in_sync.open() || !row.in_sync.AdmitsCopyAt(member.seat.node))
-      return absl::StrCat("the copy of shard ", row.shard.ToHex(), " at ", name, " is not in sync");
+  for (const metadata::Member& member : content.hosted) {
+    const metadata::ShardDescriptor& shard = *content.Find(member.shard);
+    const Name name = RunsAt(all, MetadataChecker::HolderOf(member.id.node, shard, content));
+    if (name.empty() || !content.HasData(shard)) continue;
+    if (shard.in_sync.open() || !shard.in_sync.AdmitsCopyAt(member.id.node))
+      return absl::StrCat("the copy of shard ", shard.id.ToHex(), " at ", name, " is not in sync");
   }
   return "";
 }
 
 std::string WhyNotAtRest(Deployment& all) {
   if (std::string why = WhyNotWhole(all); !why.empty()) return why;
-  const record::VersionPtr version = AppliedVersion(all);
+  const metadata::VersionPtr version = AppliedVersion(all);
   return WhyHostedNotAtRest(all, all.Running(), version->content->copies);
 }
 
@@ -135,17 +135,17 @@ std::string WhyCopiesDiffer(Deployment& all, const std::vector<SlotId>& slots) {
     const absl::Status agreement = all.service(name).status().agreement;
     if (!agreement.ok()) return absl::StrCat(name, ": ", agreement.message());
   }
-  const record::VersionPtr version = AppliedVersion(all);
+  const metadata::VersionPtr version = AppliedVersion(all);
   if (version == nullptr) return "there is no record";
-  const record::Content& content = *version->content;
-  for (const record::Row& row : content.rows) {
-    const SlotSet own = row.slots;
+  const metadata::Content& content = *version->content;
+  for (const metadata::ShardDescriptor& shard : content.shards) {
+    const SlotSet own = shard.slots;
     std::map<SlotId, std::pair<Name, std::string>> first;
-    for (const CopyId& copy : row.in_sync.members) {
-      const NodeId holder = RecordWatch::HolderOf(copy.node, row, content);
+    for (const CopyId& copy : shard.in_sync.members) {
+      const NodeId holder = MetadataChecker::HolderOf(copy.node, shard, content);
       const Name name = RunsAt(all, holder);
       if (name.empty()) continue;
-      const std::shared_ptr<StateMachine> machine = MachineAt(all, holder, row);
+      const std::shared_ptr<StateMachine> machine = MachineAt(all, holder, shard);
       if (machine == nullptr) return name + " has not opened an in-sync copy";
       for (const SlotId slot : slots) {
         if (!own.Contains(slot)) continue;
@@ -160,12 +160,12 @@ std::string WhyCopiesDiffer(Deployment& all, const std::vector<SlotId>& slots) {
 }
 
 std::string WhySessionsStay(Deployment& all, const std::vector<SlotId>& slots) {
-  const record::VersionPtr version = AppliedVersion(all);
+  const metadata::VersionPtr version = AppliedVersion(all);
   if (version == nullptr) return "there is no record";
-  for (const record::Row& row : version->content->rows) {
-    const NodeId holder = RecordWatch::HolderOf(row.primary, row, *version->content);
-    const auto machine = MachineAt(all, holder, row);
-    const SlotSet own = row.slots;
+  for (const metadata::ShardDescriptor& shard : version->content->shards) {
+    const NodeId holder = MetadataChecker::HolderOf(shard.primary, shard, *version->content);
+    const auto machine = MachineAt(all, holder, shard);
+    const SlotSet own = shard.slots;
     for (const SlotId slot : slots) {
       if (machine == nullptr || !own.Contains(slot)) continue;
       const std::string left = machine->Read(slot, WithBallast::Sessions(0)).value_or("0");

@@ -1,27 +1,96 @@
 // One run of servers: any faults, then a healed majority, then the checks of all that has happened.
 
 #include <algorithm>
+#include <cstdint>
 #include <functional>
 #include <memory>
 #include <set>
 #include <string>
+#include <string_view>
 #include <utility>
 #include <vector>
 
 #include "absl/strings/match.h"
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_join.h"
-#include "server_core/settings.h"
+#include "absl/time/time.h"
+#include "base/status_macros.h"
+#include "clusterkit/service/service.h"
+#include "process/core/settings.h"
+#include "service/storage/slot_pieces.h"
 #include "sim/ballast.h"
 #include "sim/checkers/checkers.h"
-#include "sim/servers/backups.h"
 #include "sim/servers/errands.h"
+#include "sim/servers/faults.h"
+#include "sim/servers/load.h"
 #include "sim/servers/registers.h"
 #include "sim/servers/rest.h"
 #include "sim/servers/stage.h"
-#include "sim/servers/time_watch.h"
+#include "sim/servers/volume.h"
 
 namespace clusterkit::sim {
+
+// Checks the times that the leaders of a run give to their records (`time-is-agreed`).
+class TimeChecker {
+ public:
+  // All arguments outlive this.
+  TimeChecker(const Deployment& all, const Faults& faults, Violations& violations)
+      : all_(all), faults_(faults), violations_(violations) {}
+
+  // A state machine at that machine applies a record with this time.
+  void OnApply(const Name& name, absl::Time time);
+
+ private:
+  const Deployment& all_;
+  const Faults& faults_;
+  Violations& violations_;
+  std::set<absl::Time> seen_;
+};
+
+// A leader applies a record as it gives it its time. Other copies may do so much later.
+void TimeChecker::OnApply(const Name& name, absl::Time time) {
+  if (time == absl::UnixEpoch() || !seen_.insert(time).second || faults_.wrong_clocks() > 1) return;
+  const absl::Duration lead = time - all_.WallClock();
+  // Of two clocks that differ from the start the earlier one counts, even if it is the wrong one.
+  if (lead < absl::ZeroDuration() && faults_.clock_was_behind()) return;
+  if (absl::AbsDuration(lead) < absl::Seconds(faults_.wrong_clocks() == 0 ? 1 : 2)) return;
+  violations_.push_back(
+      {"time-is-agreed", absl::StrCat(name, " has applied a record that is ",
+                                      absl::FormatDuration(absl::AbsDuration(lead)),
+                                      lead < absl::ZeroDuration() ? " behind" : " ahead")});
+}
+
+// The backups with which the servers of a run can be started.
+class Backups {
+ public:
+  // `make` outlives this object and its results.
+  Backups(const MakeMachines& make, uint64_t bytes) : make_(make), bytes_(bytes) {}
+
+  // In "right", each of Load::UsualSlots() has that many bytes of ballast. In "other" each has half
+  // as many, which the clients notice. "none" is no backup.
+  InitialData Named(std::string_view name) const;
+
+ private:
+  const MakeMachines& make_;
+  const uint64_t bytes_;
+};
+
+InitialData Backups::Named(std::string_view name) const {
+  if (name == "none") return {};
+  const uint64_t bytes = name == "right" ? bytes_ : bytes_ / 2;
+  const std::shared_ptr<StateMachine> saved = OpenFresh(make_, ShardId());
+  for (const SlotId slot : Load::UsualSlots())
+    saved->Apply({slot, WithBallast::Record(bytes, 0), {}}).IgnoreError();
+  const auto pieces = [saved](SlotId slot) -> StateMachine::Pieces {
+    return [saved, next = saved->Copy(slot)]() mutable -> absl::StatusOr<std::string> {
+      CLUSTERKIT_ASSIGN_OR_RETURN(std::string piece, next());
+      if (!piece.empty()) piece += kEndsData;
+      return piece;
+    };
+  };
+  return {.id = bytes, .pieces = pieces};
+}
+
 namespace {
 
 // The longest that a caller waits between its calls: amid faults, and while they stay as they are.
@@ -53,7 +122,7 @@ class ServerRun final : private Stage {
   void ServeWithMajority(const std::vector<Name>& wanted);
   void KeepWithinPromise(std::set<Name>& broken);
   void AllowForSetsOfDownPrimaries(const std::set<Name>& broken, const std::set<Name>& down,
-                                   const std::vector<record::VersionPtr>& at_healing);
+                                   const std::vector<metadata::VersionPtr>& at_healing);
   void EndOrders();
   void HealAll();
   void CheckAtEnd();
@@ -64,7 +133,7 @@ class ServerRun final : private Stage {
 
   const SimulatedService service_;
   const Backups backups_{all_.make(), setup_.restored_bytes};
-  TimeWatch times_{all_, faults_, violations_};
+  TimeChecker times_{all_, faults_, violations_};
   Checkers checkers_;
   Load load_{all_, record_, service_, SeedsOfClients(), violations_};
   Errands errands_{all_, setup_, allowance_, faults_, load_, violations_};
@@ -101,7 +170,7 @@ std::vector<Name> ServerRun::SeedsOfClients() const {
 
 void ServerRun::OnWatch() {
   for (const Name& name : cluster_.names()) {
-    const record::Departed* departed =
+    const metadata::Departed* departed =
         record_.newest() ? record_.newest()->content->FindDeparted(cluster_.IdOf(name)) : nullptr;
     if (departed != nullptr && !departed->retired && cluster_.DiskOf(name)) faults_.Abandon(name);
     ReplaceLostSeeds(name);
@@ -140,15 +209,16 @@ void ServerRun::ReplaceLostSeeds(const Name& name) {
 }
 
 void ServerRun::Prepare(const Name& name, Site& site) {
-  site.volume.on_apply = std::bind_front(&TimeWatch::OnApply, &times_, name);
+  site.volume.on_apply = std::bind_front(&TimeChecker::OnApply, &times_, name);
   if (setup_.restored_bytes > 0) site.options.service.initial_data = backups_.Named("right");
 }
 
 // Until a shard is under way, nodes that are given another backup found another cluster with it.
 void ServerRun::GiveBackup(const Name& name, const std::string& which) {
-  const auto has_begun = [](const record::Content& content) {
-    return !content.hosted.empty() ||
-           std::ranges::any_of(content.rows, [](const auto& row) { return row.elected_copy != 0; });
+  const auto has_begun = [](const metadata::Content& content) {
+    return !content.hosted.empty() || std::ranges::any_of(content.shards, [](const auto& shard) {
+      return shard.elected_copy != 0;
+    });
   };
   const bool binds = record_.newest() != nullptr && has_begun(*record_.newest()->content);
   // Without its data on disk, a process may have to outlive the step that would restart it.
@@ -207,7 +277,7 @@ void ServerRun::Flood(const Command& step) {
 
 void ServerRun::WatchVerdicts() {
   if (cluster_.now() >= blameless_until_ || record_.newest() == nullptr) return;
-  for (const record::SlowNode& slow : record_.newest()->content->slow) {
+  for (const metadata::SlowNode& slow : record_.newest()->content->slow) {
     if (slow.wait > absl::ZeroDuration())
       violations_.push_back({"no-needless-verdict", all_.MachineOf(slow.node) + " is called slow"});
   }
@@ -331,7 +401,7 @@ void ServerRun::ServeWithMajority(const std::vector<Name>& wanted) {
 // A smaller in-sync set that a primary has asked for before the healing can be agreed just after
 // it. If calls then stand still, and the healed nodes lack what the promise needs, more are healed.
 void ServerRun::KeepWithinPromise(std::set<Name>& broken) {
-  const std::vector<record::VersionPtr> at_healing = record_.Possible();
+  const std::vector<metadata::VersionPtr> at_healing = record_.Possible();
   const auto allowed = [&] {
     return allowance_.MayStayBroken({broken.begin(), broken.end()}, faults_.Down(),
                                     allowance_.WithLateSets(at_healing));
@@ -355,9 +425,9 @@ void ServerRun::KeepWithinPromise(std::set<Name>& broken) {
 // `down` at the healing, and so has asked before. The calls get no more time for it.
 void ServerRun::AllowForSetsOfDownPrimaries(const std::set<Name>& broken,
                                             const std::set<Name>& down,
-                                            const std::vector<record::VersionPtr>& at_healing) {
+                                            const std::vector<metadata::VersionPtr>& at_healing) {
   all_.After(bound_ / 8, [this, broken, at_healing, down] {
-    const auto allowed = [&](const std::vector<record::VersionPtr>& versions) {
+    const auto allowed = [&](const std::vector<metadata::VersionPtr>& versions) {
       return allowance_.MayStayBroken({broken.begin(), broken.end()}, down, versions);
     };
     const std::set<Name> fewer = allowed(allowance_.WithLateSets(at_healing, &down));

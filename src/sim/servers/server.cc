@@ -6,7 +6,7 @@
 #include <vector>
 
 #include "absl/strings/str_cat.h"
-#include "server_core/settings.h"
+#include "process/core/settings.h"
 
 namespace clusterkit::sim {
 
@@ -16,23 +16,24 @@ SimulatedServer::SimulatedServer(Deployment& all, const Name& name)
       site_(all.site(name)),
       rng_(all.rng.Next()),
       options_(site_.options),
-      data_(OpenData()),
+      handlers_(all.make_handlers ? all.make_handlers(name) : Ownership()),
       copies_(all.cluster.NewTransport(name), &site_.faults),
       port_(all.cluster, name) {
   // The kernel chooses a free port.
   if (options_.copies_port == 0)
     options_.copies_port = static_cast<uint16_t>(32768 + rng_.Below(16384));
   options_.service.on_notice = [this](const absl::Status& notice) { Notice(notice); };
-  core_ = std::make_unique<ServerCore>(
-      options_, data_, ServerCore::Ports{ServicePorts(), &port_, [this] { Exit(); }});
-}
-
-ServerData SimulatedServer::OpenData() {
-  const Ownership handlers = all_.make_handlers ? all_.make_handlers(name_) : Ownership();
-  if (options_.node.group) return ServerData{.group = handlers};
-  if (all_.make_handlers) options_.service.grants = handlers.grants;
-  if (all_.on_committed) options_.service.on_committed = std::bind_front(all_.on_committed, name_);
-  return {.machines = &site_.volume};
+  const Service::Ports ports = ServicePorts();
+  if (options_.node.group) {
+    group_.emplace(options_, handlers_, GroupJob::Clocks{ports.now, ports.wall_clock});
+  } else {
+    if (all_.make_handlers) options_.service.grants = handlers_.grants;
+    if (all_.on_committed)
+      options_.service.on_committed = std::bind_front(all_.on_committed, name_);
+    service_.emplace(options_, site_.volume, ports, [this] { return options_.copies_port; });
+  }
+  core_ = std::make_unique<ProcessCore>(
+      options_, job(), ProcessCore::Ports{ports.now, ports.post, &port_, [this] { Exit(); }});
 }
 
 Service::Ports SimulatedServer::ServicePorts() {
@@ -80,10 +81,9 @@ Service::Seeds SimulatedServer::Seeds() {
 }
 
 void SimulatedServer::Start() {
-  const absl::Status status =
-      core_->Start(&all_.cluster.node(name_), Seeds(), [this] { return options_.copies_port; });
+  const absl::Status status = core_->Start(all_.cluster.node(name_), Seeds());
   started_ = status.ok();
-  if (started_) return After(core_->tick_interval(), [this] { Tick(); });
+  if (started_) return After(job().tick_interval(), [this] { Tick(); });
   Notice(status);
   Exit();
 }
@@ -91,7 +91,7 @@ void SimulatedServer::Start() {
 void SimulatedServer::Tick() {
   copies_.Tick();
   core_->Tick().IgnoreError();  // The service has given a notice.
-  After(core_->tick_interval(), [this] { Tick(); });
+  After(job().tick_interval(), [this] { Tick(); });
 }
 
 void SimulatedServer::OnEvent(const Event& event, Instant now) { core_->OnEvent(event, now); }

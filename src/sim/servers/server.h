@@ -1,4 +1,4 @@
-// One simulated process: what Server::Impl is to sockets, files and threads.
+// One simulated process: what OsProcess is to sockets, files and threads.
 
 #ifndef CLUSTERKIT_SRC_SIM_SERVERS_SERVER_H_
 #define CLUSTERKIT_SRC_SIM_SERVERS_SERVER_H_
@@ -6,7 +6,9 @@
 #include <memory>
 #include <optional>
 
-#include "server_core/server_core.h"
+#include "process/core/group_job.h"
+#include "process/core/process_core.h"
+#include "server/core/service_job.h"
 #include "sim/servers/deployment.h"
 #include "sim/service_client.h"
 
@@ -21,8 +23,9 @@ class SimulatedServer final : public Observer {
   void Start();
   void Terminate() { started_ ? core_->Stop() : Exit(); }
   void ReportBusy(absl::Duration held) { core_->ReportBusy(held); }  // REQUIRES: started().
+  DataService* data() { return job().data(); }
   bool started() const { return started_; }
-  Service& service() { return *core_->service(); }  // REQUIRES: started(), and no group.
+  Service& service() { return service_->service(); }  // REQUIRES: started(), and no group.
 
   void OnEvent(const Event& event, Instant now) override;
   void OnWarning(std::string_view text) override {
@@ -34,7 +37,7 @@ class SimulatedServer final : public Observer {
     absl::AnyInvocable<void()> work, then;
   };
 
-  ServerData OpenData();
+  ProcessJob& job() { return group_ ? static_cast<ProcessJob&>(*group_) : *service_; }
   Service::Ports ServicePorts();
   Service::Seeds Seeds();
   std::vector<Endpoint> BusesOf(const std::string& host) const;
@@ -51,10 +54,12 @@ class SimulatedServer final : public Observer {
   Site& site_;
   Rng rng_;
   ServerOptions options_;
-  const ServerData data_;
+  const Ownership handlers_;
   CuttablePort copies_;
   SimulatedPort port_;
-  std::unique_ptr<ServerCore> core_;
+  std::unique_ptr<ProcessCore> core_;
+  std::optional<GroupJob> group_;  // The process has one of these two.
+  std::optional<ServiceJob> service_;
   bool started_ = false;
 };
 

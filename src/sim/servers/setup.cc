@@ -9,10 +9,10 @@
 #include "absl/strings/str_join.h"
 #include "absl/strings/str_split.h"
 #include "base/status_macros.h"
-#include "server_core/settings.h"
+#include "process/core/settings.h"
 #include "sim/addresses.h"
 #include "sim/campaign/syntax.h"
-#include "sim/servers/record_watch.h"
+#include "sim/servers/metadata_checker.h"
 
 namespace clusterkit::sim {
 namespace {
@@ -160,7 +160,7 @@ absl::StatusOr<Ambush> Ambush::Parse(const std::string& line) {
   const std::vector<std::string> words = absl::StrSplit(line, ' ', absl::SkipEmpty());
   if (words.size() < 4) return absl::InvalidArgumentError("expected on MOMENT DELAY ACTION");
   CLUSTERKIT_RETURN_IF_ERROR(CheckForm(Command::Parse(absl::StrCat("on ", words[1], " ", words[2])),
-                                       absl::StrCat(RecordWatch::kMoments, " TIME")));
+                                       absl::StrCat(MetadataChecker::kMoments, " TIME")));
   return Ambush{words[1], ParseTime(words[2]).value_or(absl::ZeroDuration()),
                 absl::StrJoin(words.begin() + 3, words.end(), " ")};
 }

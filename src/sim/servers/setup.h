@@ -8,8 +8,8 @@
 #include <vector>
 
 #include "clusterkit/server/server.h"
-#include "clusterkit/sim/command.h"
 #include "clusterkit/sim/servers.h"
+#include "clusterkit/sim/workload.h"
 
 namespace clusterkit::sim {
 

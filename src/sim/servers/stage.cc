@@ -56,7 +56,7 @@ void Stage::OrderBootstrap() {
                  [this, name = running.front()] { cluster_.node(name).Bootstrap().IgnoreError(); });
 }
 
-void Stage::OnMoment(const RecordWatch::Moment& moment) {
+void Stage::OnMoment(const MetadataChecker::Moment& moment) {
   const auto ambush = std::ranges::find(ambushes_, moment.name, &Ambush::moment);
   if (ambush == ambushes_.end() || moment.node.empty() || moment.other.empty()) return;
   const std::string line =

@@ -11,7 +11,7 @@
 #include <vector>
 
 #include "sim/servers/faults.h"
-#include "sim/servers/grant_watch.h"
+#include "sim/servers/grant_checker.h"
 
 namespace clusterkit::sim {
 
@@ -52,17 +52,17 @@ class Stage {
   Violations& violations_ = result_.violations;
   Deployment all_;
   Cluster& cluster_ = all_.cluster;
-  RecordWatch record_{all_, violations_, [this](const auto& moment) { OnMoment(moment); }};
+  MetadataChecker record_{all_, violations_, [this](const auto& moment) { OnMoment(moment); }};
   Allowance allowance_{all_, record_};
   Faults faults_{all_, allowance_};
-  GrantWatch grants_{all_, setup_, violations_};
+  GrantChecker grants_{all_, setup_, violations_};
   bool healing_ = false;  // New faults are left out.
 
  private:
   void Join();
   void Watch();
   void OrderBootstrap();
-  void OnMoment(const RecordWatch::Moment& moment);
+  void OnMoment(const MetadataChecker::Moment& moment);
   void Begin(const std::string& line);
 
   std::vector<Ambush> ambushes_;
