@@ -11,6 +11,7 @@
 #include "absl/strings/str_split.h"
 #include "admin/overview/address_text.h"
 #include "base/status_macros.h"
+#include "clusterkit/placement.h"
 
 namespace clusterkit {
 namespace {

@@ -17,6 +17,7 @@
 #include "adapters/os/random_seed.h"
 #include "adapters/uv/blocking_threads.h"
 #include "adapters/uv/serving_thread.h"
+#include "admin/log/sink.h"
 #include "base/guarded.h"
 #include "base/status_macros.h"
 #include "clusterkit/uv/uv.h"
