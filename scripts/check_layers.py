@@ -14,10 +14,11 @@ from typing import Dict, Iterator, List, NamedTuple, Optional, Set, Tuple
 
 # The protocol's folders. Each may include those before it, and none knows a clock, a thread or I/O.
 PROTOCOL = ["base", "slots", "view", "events", "membership", "metadata", "health", "controller",
-            "node", "bare_node"]
+            "node", "bare_node", "bare_node/gossip"]
 VALUES = {"base", "slots", "view", "events"}
 PURE = {*PROTOCOL, "client/rules"}
-RUNTIME = {*PROTOCOL, "port", "adapters/os", "node/runtime", "group"} - {"bare_node"}
+RUNTIME = {*PROTOCOL, "port", "adapters/os", "node/runtime", "group"} - {
+    "bare_node", "bare_node/gossip"}
 PROCESS = RUNTIME | {"adapters/wire", "admin/overview", "process/core"}
 
 # What a layer may include, besides itself. A layer is a folder of src, without the folders below it
@@ -81,7 +82,7 @@ PUBLIC: Dict[str, str] = {
     **{header: "base" for header in PUBLIC_VALUES},
     "failure_detector.h": "membership",
     "gossip_engine.h": "membership",
-    "failover_coordinator.h": "bare_node",
+    "failover_coordinator.h": "bare_node/gossip",
     "client_core.h": "client/rules",
     "event_loop.h": "port",
     "observer.h": "port",
@@ -309,7 +310,8 @@ PLANTED = [
     ("src/extra/x.cc", "<string>", "belongs to no layer"),
     ("src/node/x.cc", '"clusterkit/strange.h"', "belongs to no layer"),
     ("src/membership/gossip_engine.cc", '"clusterkit/failure_detector.h"', "do not know each"),
-    ("src/bare_node/vote_ledger.cc", '"clusterkit/failover_coordinator.h"', "do not know each"),
+    ("src/bare_node/gossip/vote_ledger.cc", '"clusterkit/failover_coordinator.h"', "do not know"),
+    ("src/bare_node/x.cc", '"bare_node/gossip/claims.h"', "layer bare_node must not include"),
     ("src/node/x.h", "<mutex>", "no clock, thread, lock or I/O"),
     ("src/events/x.cc", "<chrono>", "no clock, thread, lock or I/O"),
     ("src/health/x.cc", '"absl/time/clock.h"', "no clock, thread, lock or I/O"),
