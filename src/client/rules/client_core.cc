@@ -19,6 +19,7 @@
 #include "base/printable.h"
 #include "base/status_macros.h"
 #include "client/rules/backoff.h"
+#include "client/rules/directory.h"
 #include "clusterkit/describe.h"
 #include "clusterkit/slot.h"
 #include "clusterkit/time.h"
@@ -26,72 +27,6 @@
 #include "slots/by_slot.h"
 
 namespace clusterkit::client {
-
-// The nodes that a client knows, its links to them, and which of them leads each slot.
-
-struct KnownNode {
-  bool ready() const { return hello.has_value(); }
-
-  Endpoint address;
-  std::string zone;
-  bool seed = false;
-  std::optional<LinkId> link;
-  std::optional<Hello> hello;      // Of this link. Requests wait for it.
-  std::optional<Version> version;  // The last one that this link has shown.
-  // Since when the node owes a frame. Infinite: it owes none.
-  Instant awaited_since = Instant::InfiniteFuture();
-  bool pinged = false;      // Since its last frame.
-  absl::Time clock_origin;  // The node's time when the client's clock was zero.
-  absl::Status trouble;     // Why the last link ended, until another one is greeted.
-  Backoff backoff;
-  Instant dial_at = Instant::InfinitePast();  // Not before.
-};
-
-// The words of a node, with its address, fit for a log.
-std::string Quote(const KnownNode& node, std::string_view words);
-
-// Pointers to nodes are valid until the next Learn().
-class Directory {
- public:
-  // Nodes that are named beyond this number are ignored.
-  static constexpr size_t kMaxNodes = 2 * kMaxTableNodes;
-
-  explicit Directory(const std::vector<Endpoint>& seeds);
-
-  // All three are null if there is none.
-  KnownNode* LeaderOf(SlotId slot) const { return leaders_[slot.value]; }
-  KnownNode* Find(LinkId link) const;
-  KnownNode* AnyReady() const;
-  // The living copies by the last table, in an order that a handover does not change.
-  std::span<KnownNode* const> CopiesOf(SlotId slot) const;
-  size_t listed() const { return listed_; }  // The nodes of the last table.
-  // Each call gives another node, in a circle.
-  KnownNode& NextInTurn();
-  const std::map<LinkId, KnownNode*>& linked() const { return linked_; }
-  const std::map<Endpoint, KnownNode>& nodes() const { return nodes_; }
-
-  // Whether another link has shown a later version. A version counts only while its link lasts, so
-  // the client also follows a cluster that has gone back to a backup.
-  bool IsBehind(const KnownNode& node) const;
-  // A slot that the table omits keeps its leader: the teller may merely be cut off.
-  void Learn(const Table& table, const KnownNode& teller);
-  void Redirect(SlotId slot, const Endpoint& to, const KnownNode& teller);
-
-  LinkId Link(KnownNode& node);
-  void Unlink(KnownNode& node);
-
- private:
-  KnownNode* Add(Endpoint address, const KnownNode* teller);
-  void ForgetAllBut(const std::vector<KnownNode*>& listed);
-
-  std::map<Endpoint, KnownNode> nodes_;  // Never empty, since seeds stay.
-  std::map<LinkId, KnownNode*> linked_;
-  std::vector<KnownNode*> leaders_;                                    // By slot.
-  std::vector<std::pair<SlotRange, std::vector<KnownNode*>>> copies_;  // Ascending.
-  Endpoint turn_;  // Of the node that NextInTurn() gave last.
-  uint64_t links_made_ = 0;
-  size_t seeds_ = 0, listed_ = 0;
-};
 
 // How old the data of a replica may be, if a slot is not to go back in time for this client.
 //
@@ -272,127 +207,6 @@ class ClientCore::Impl {
   std::map<LinkId, Batch> batches_;  // The frames in `effects_` that still take requests.
 };
 
-}  // namespace clusterkit
-
-namespace clusterkit::client {
-
-std::string Quote(const KnownNode& node, std::string_view words) {
-  constexpr size_t kMaxReasonBytes = 512;
-  return PrintableAscii(
-      absl::StrCat(Describe(node.address), ": ", std::string(words.substr(0, kMaxReasonBytes))));
-}
-
-Directory::Directory(const std::vector<Endpoint>& seeds) : leaders_(kSlotCount) {
-  for (const Endpoint& seed : seeds) {
-    if (KnownNode* node = Add(seed, nullptr)) node->seed = true;
-  }
-  seeds_ = nodes_.size();
-}
-
-KnownNode* Directory::Add(Endpoint address, const KnownNode* teller) {
-  if (address.host.empty() && teller != nullptr) address.host = teller->address.host;
-  if (address.port == 0 || (nodes_.size() >= kMaxNodes && !nodes_.contains(address)))
-    return nullptr;
-  KnownNode& node = nodes_[address];
-  node.address = std::move(address);
-  return &node;
-}
-
-KnownNode* Directory::Find(LinkId link) const {
-  const auto found = linked_.find(link);
-  return found == linked_.end() ? nullptr : found->second;
-}
-
-KnownNode* Directory::AnyReady() const {
-  for (const auto& [link, node] : linked_) {
-    if (node->ready()) return node;
-  }
-  return nullptr;
-}
-
-KnownNode& Directory::NextInTurn() {
-  auto next = nodes_.upper_bound(turn_);
-  if (next == nodes_.end()) next = nodes_.begin();
-  turn_ = next->first;
-  return next->second;
-}
-
-std::span<KnownNode* const> Directory::CopiesOf(SlotId slot) const {
-  const auto run = std::ranges::partition_point(
-      copies_, [slot](const auto& other) { return other.first.last < slot; });
-  if (run == copies_.end() || slot < run->first.first) return {};
-  return run->second;
-}
-
-bool Directory::IsBehind(const KnownNode& node) const {
-  return node.version && std::ranges::any_of(linked_, [&](const auto& entry) {
-           const std::optional<Version>& other = entry.second->version;
-           return other && other->IsLaterThan(*node.version);
-         });
-}
-
-void Directory::Learn(const Table& table, const KnownNode& teller) {
-  std::vector<KnownNode*> listed;
-  listed.reserve(table.nodes.size());
-  for (const Endpoint& address : table.nodes) listed.push_back(Add(address, &teller));
-  listed_ = listed.size();
-  for (size_t i = 0; i < listed.size(); ++i) {
-    if (listed[i] != nullptr) listed[i]->zone = i < table.zones.size() ? table.zones[i] : "";
-  }
-  copies_.clear();
-  const auto add = [&](const Table::Run& run, bool leads) {
-    const auto& [slots, node, replicas] = run;
-    if (node >= listed.size() || slots.last < slots.first || slots.last.value >= kSlotCount) return;
-    if (leads) {
-      std::fill(leaders_.begin() + slots.first.value, leaders_.begin() + slots.last.value + 1,
-                listed[node]);
-    }
-    std::vector<KnownNode*> copies = {listed[node]};
-    for (const uint32_t replica : replicas)
-      copies.push_back(replica < listed.size() ? listed[replica] : nullptr);
-    std::erase(copies, nullptr);
-    std::ranges::sort(copies, {}, &KnownNode::address);
-    copies_.emplace_back(slots, std::move(copies));
-  };
-  for (const Table::Run& run : table.runs) add(run, /*leads=*/true);
-  for (const Table::Run& run : table.leaderless) add(run, /*leads=*/false);
-  std::ranges::stable_sort(copies_, {}, [](const auto& run) { return run.first.last; });
-  if (nodes_.size() > listed.size() + seeds_) ForgetAllBut(listed);
-}
-
-void Directory::ForgetAllBut(const std::vector<KnownNode*>& listed) {
-  std::set<const KnownNode*> kept(listed.begin(), listed.end());
-  const KnownNode* last = nullptr;
-  for (const KnownNode* leader : leaders_) {
-    if (std::exchange(last, leader) != leader) kept.insert(leader);
-  }
-  std::erase_if(nodes_, [&](const auto& entry) {
-    return !entry.second.seed && !entry.second.link && !kept.contains(&entry.second);
-  });
-}
-
-void Directory::Redirect(SlotId slot, const Endpoint& to, const KnownNode& teller) {
-  if (KnownNode* leader = Add(to, &teller)) leaders_[slot.value] = leader;
-}
-
-LinkId Directory::Link(KnownNode& node) {
-  const LinkId link{++links_made_};
-  node.link = link;
-  linked_[link] = &node;
-  return link;
-}
-
-void Directory::Unlink(KnownNode& node) {
-  if (node.link) linked_.erase(*node.link);
-  node.link.reset();
-  node.hello.reset();
-  node.version.reset();
-  node.awaited_since = Instant::InfiniteFuture();
-}
-
-}  // namespace clusterkit::client
-
-namespace clusterkit {
 namespace client {
 namespace {
 
