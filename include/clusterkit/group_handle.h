@@ -171,7 +171,7 @@ class GroupHandle {
   // after release_timeout: the member writes a warning and calls `lost`.
   SlotGuard Hold(SlotId slot) const;
   SlotGuard Hold(std::string_view key) const { return Hold(SlotForKey(key)); }
-  // Returns the slot's fencing token (see grant.h) if this member owns the slot at this moment, and
+  // Returns the slot's fencing token (see Grant) if this member owns the slot at this moment, and
   // nullopt otherwise. TokenFor takes no lock and delays no move. Unlike Hold, it still returns the
   // token during a planned move, until the slot is released.
   std::optional<uint64_t> TokenFor(SlotId slot) const;

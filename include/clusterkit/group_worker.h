@@ -28,7 +28,7 @@ namespace clusterkit {
 
 // Put a pointer to your worker into Group::Options::worker or Ownership::worker. A worker serves
 // one member at a time, and must outlive that Group or Node. The functions whose names begin with
-// On are handlers: GrantHandlers (grant.h) says on which thread they run and what they may do.
+// On are handlers: GrantHandlers says on which thread they run and what they may do.
 class GroupWorker {
  public:
   GroupWorker() = default;

@@ -97,7 +97,7 @@ class Node {
   std::shared_ptr<const ClusterView> view() const;
   // For a ViewReader: the cheap way to look at every request.
   const ViewPublisher& views() const;
-  // The token of a slot that this member of a group owns at this moment: see grant.h. It takes no
+  // The token of a slot that this member of a group owns at this moment: see Grant. It takes no
   // lock, and reads the loop's clock.
   std::optional<uint64_t> TokenFor(SlotId slot) const;
   std::optional<uint64_t> TokenFor(std::string_view key) const { return TokenFor(SlotForKey(key)); }
@@ -184,7 +184,7 @@ class Node {
   // ResourceExhausted: 1024 requests are waiting.
   //
   // Begins a new cluster or group with the other new nodes to which the seeds lead: see
-  // bootstrap.h. Call it at one node, for a first start, and never from code that runs at each
+  // options.h. Call it at one node, for a first start, and never from code that runs at each
   // start. `order.without` has bus addresses. After OK the node tries for three handshake timeouts,
   // and view()->record() shows the result.
   // Unavailable: an address has not answered as a new node, or too few nodes have met; the message

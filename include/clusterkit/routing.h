@@ -94,7 +94,7 @@ struct Authority {
   // whose token is lower than one that the store has seen for this slot.
   Epoch token;
   Instant until;             // From then on this node must not serve the slot, unless asked again.
-  bool safe_writes = false;  // Safe writes are possible now. See copy_set.h.
+  bool safe_writes = false;  // Safe writes are possible now. See CopySet.
   friend bool operator==(const Authority&, const Authority&) = default;
 };
 // Nothing if this node does not own the slot, or must not serve it at `now`.

@@ -153,9 +153,9 @@ class Client {
                        absl::FunctionRef<bool(SlotId slot, std::string answer)> visit,
                        const CallOptions& options = {});
 
-  // The address, id, fencing token and metadata of a slot's owner. See client_protocol.h.
+  // The address, id, fencing token and metadata of a slot's owner. See client_core.h.
   using Owner = client::Owner;
-  // Asks which process owns a slot, in a Group or in a service (see grant.h). The owner itself
+  // Asks which process owns a slot, in a Group or in a service (see Grant). The owner itself
   // answers, so the call waits while the slot has no owner.
   absl::StatusOr<Owner> OwnerOf(Target target, const CallOptions& options = {});
 

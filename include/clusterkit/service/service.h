@@ -206,7 +206,7 @@ class Service : public Observer {
   // that breaks its rules.
   void WriteOnce(SlotId slot, std::string record, Safety safety, const RequestId& id,
                  absl::AnyInvocable<void(Receipt)> done);
-  // The token of a slot that this node leads at this moment: see grant.h. Any thread may call this,
+  // The token of a slot that this node leads at this moment: see Grant. Any thread may call this,
   // if it may call Ports::now. It takes no lock.
   std::optional<uint64_t> TokenFor(SlotId slot) const;
   std::optional<uint64_t> TokenFor(std::string_view key) const { return TokenFor(SlotForKey(key)); }

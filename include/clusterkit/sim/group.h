@@ -51,7 +51,7 @@ class CampaignRun;
 // The part of SimulatedGroup that does not depend on the worker's class. Only one thread may use a
 // simulation at a time.
 //
-// The simulation checks the promises of grant.h continuously. Each function that returns a status
+// The simulation checks the promises of Grant continuously. Each function that returns a status
 // may return these errors:
 // - Internal: a promise was broken, or the factory of workers has failed. The simulation has ended.
 // - FailedPrecondition: the group has not started, or the caller is a handler or the factory. Code

@@ -1,4 +1,4 @@
-// The messages of client_protocol.h as Protocol Buffers. Any thread may call these functions.
+// The messages of client_core.h as Protocol Buffers. Any thread may call these functions.
 
 #ifndef CLUSTERKIT_ADAPTERS_WIRE_CLIENT_CODEC_H_
 #define CLUSTERKIT_ADAPTERS_WIRE_CLIENT_CODEC_H_

@@ -1,4 +1,4 @@
-// The hosts of a deployment's grants, and the checks of the promises in grant.h.
+// The hosts of a deployment's grants, and the checks of the promises in group_handle.h.
 
 #ifndef CLUSTERKIT_SIM_SERVERS_GRANT_CHECKER_H_
 #define CLUSTERKIT_SIM_SERVERS_GRANT_CHECKER_H_
