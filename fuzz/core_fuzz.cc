@@ -16,7 +16,7 @@
 #include "core/bytes.h"
 #include "core/lies.h"
 #include "core/world.h"
-#include "node/node_core.h"
+#include "node/core/node_core.h"
 
 namespace {
 

@@ -14,7 +14,7 @@ from typing import Dict, Iterator, List, NamedTuple, Optional, Set, Tuple
 
 # The protocol's folders. Each may include those before it, and none knows a clock, a thread or I/O.
 PROTOCOL = ["base", "slots", "view", "events", "membership", "metadata", "health", "controller",
-            "node", "bare_node", "bare_node/gossip"]
+            "node", "bare_node", "bare_node/gossip", "node/core"]
 VALUES = {"base", "slots", "view", "events"}
 PURE = {*PROTOCOL, "client/rules"}
 RUNTIME = {*PROTOCOL, "port", "adapters/os", "node/runtime", "group"} - {
@@ -54,15 +54,10 @@ ALLOWED: Dict[str, Set[str]] = {
 
 # Includes against that order, by the layer that has them. This list must only shrink.
 BACKWARD: Dict[str, Set[str]] = {
-    # Each node still has the engines of a bare node, whatever its job.
-    "membership": {"bare_node/own_role.h", "bare_node/own_shard.h", "metadata/hosting.h",
-                   "metadata/control_message.h", "metadata/bootstrap/seed_dialer.h"},
-    "metadata": {"bare_node/own_role.h", "bare_node/own_shard.h", "bare_node/slot_transfers.h",
-                 "health/condition.h", "health/thresholds.h"},
-    "controller": {"bare_node/own_shard.h"},
-    "node": {"bare_node/candidacy.h", "bare_node/exports.h", "bare_node/in_sync.h",
-             "bare_node/own_role.h", "bare_node/own_shard.h", "bare_node/slot_transfers.h",
-             "bare_node/gossip/gossip_protocol.h", "bare_node/gossip/switch_protocol.h"},
+    # The bus carries the metadata's messages, and dials the seeds.
+    "membership": {"metadata/hosting.h", "metadata/control_message.h",
+                   "metadata/bootstrap/seed_dialer.h"},
+    "metadata": {"health/condition.h", "health/thresholds.h"},
     "node/runtime": {"bare_node/failover_warning.h"},
     # The gateway makes the requests of a service, which are plain values.
     "process/core": {"service/requests/request.h"},
@@ -277,11 +272,11 @@ CLEAN = {
     "include/clusterkit/failover_coordinator.h": '#include "clusterkit/types.h"\n',
     "include/clusterkit/uv/uv.h": '#include <uv.h>\n#include "clusterkit/transport.h"\n',
     "include/clusterkit/transport.h": '#include "clusterkit/types.h"\n',
-    "src/node/node_core.h": '#include "metadata/raft.h"\n#include "bare_node/own_role.h"\n',
+    "src/node/core/node_core.h": '#include "metadata/raft.h"\n#include "membership/own_role.h"\n',
     "src/bare_node/gossip/candidate.cc": '#include "clusterkit/failover_coordinator.h"\n',
     "src/adapters/wire/codec.cc": '#include "clusterkit/v1/bus.pb.h"\n#include "base/check.h"\n',
     "src/base/check.h": "#include <cstdlib>\n",
-    "src/node/runtime/node.cc": '#include <mutex>\n#include "node/node_core.h"\n',
+    "src/node/runtime/node.cc": '#include <mutex>\n#include "node/core/node_core.h"\n',
     "examples/kvserver/main.cc":
         '#include <uv.h>\n#include "clusterkit/types.h"\n#include "kvserver/config.h"\n',
     "examples/kvserver/config.h": "#include <string>\n",

@@ -151,7 +151,7 @@ def header(guard: str, body: str = "") -> str:
 CLEAN = {
     "include/clusterkit/slot.h": header("CLUSTERKIT_SLOT_H_", "// No steady_clock, no rand()."),
     "src/base/check.h": header("CLUSTERKIT_SRC_BASE_CHECK_H_"),
-    "src/node/node_core.cc": "int operand(int x);\nint y = operand(1);\n",
+    "src/node/core/node_core.cc": "int operand(int x);\nint y = operand(1);\n",
     "src/adapters/uv/loop.cc": "auto x = uv_now(loop);\n",
     "src/sim/network.cc": "std::unordered_map<int, int> x;\n",
     "src/adapters/file/nodes_conf.cc": '// "myself,master"\n',

@@ -10,14 +10,15 @@ list(REMOVE_ITEM core_headers ${node_headers})
 
 clusterkit_library(core
   FOLDERS base+slots+view+events+client/rules health+controller/failover membership metadata
-    metadata/bootstrap+node controller+controller/placement+controller/assignment bare_node
-    bare_node/gossip
+    metadata/bootstrap+node+node/core controller+controller/placement+controller/assignment
+    bare_node bare_node/gossip
   HEADERS ${core_headers}
   INTERNAL_API controller/assignment/load_estimate.h health/commit_watch.h health/exclusions.h
-    health/lag_meter.h controller/probations.h controller/failover/progress_watch.h node/node_core.h
-    controller/placement/plan.h metadata/control_message.h bare_node/gossip/vote_ledger.h
-    bare_node/gossip/voter_admission.h controller/failover/replica_reports.h metadata/copy_sets.h
-    metadata/shard_index.h base/framed_stream.h bare_node/failover_warning.h
+    health/lag_meter.h controller/probations.h controller/failover/progress_watch.h
+    node/core/node_core.h controller/placement/plan.h metadata/control_message.h
+    bare_node/gossip/vote_ledger.h bare_node/gossip/voter_admission.h
+    controller/failover/replica_reports.h metadata/copy_sets.h metadata/shard_index.h
+    metadata/stored_ids.h base/framed_stream.h bare_node/failover_warning.h
   PUBLIC absl::status absl::statusor absl::strings absl::time absl::span
          absl::function_ref absl::any_invocable absl::btree)
 

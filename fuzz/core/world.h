@@ -19,7 +19,7 @@
 #include "absl/functional/function_ref.h"
 #include "absl/status/status.h"
 #include "core/watch.h"
-#include "node/node_core.h"
+#include "node/core/node_core.h"
 
 namespace clusterkit::fuzz {
 

@@ -162,6 +162,17 @@ struct ShardCopies {
                                    const std::vector<ConfirmedCopy>& confirmed) const;
 };
 
+// What the library tells of a member of a group or a node of a service. Programs only read it.
+struct JobDetails {
+  int partitions = 0;   // See Ownership::partitions.
+  bool yields = false;  // From GroupHandle::YieldSlots until the member can take slots again.
+  // The InitialData::id of a service's node, if it has one. Zero: the node cannot open its backup.
+  std::optional<uint64_t> backup = {};
+  // The calls of its state machines within which a process of the node has died, as opaque text.
+  std::string suspected_calls = {};
+  friend bool operator==(const JobDetails&, const JobDetails&) = default;
+};
+
 struct NodeView {
   NodeId id;
   ShardId shard;
@@ -184,6 +195,7 @@ struct NodeView {
   bool linked = false;
   int slot_count = 0;
   NodeDetails details;
+  JobDetails job = {};
   friend bool operator==(const NodeView&, const NodeView&) = default;
 };
 
@@ -269,6 +281,8 @@ class ClusterView {
   // The nodes of this node's shard, and those that follow this node. Ascending, self included.
   const std::vector<const NodeView*>& shard_nodes() const;
   size_t failed_owner_count() const;  // Primaries that own slots and are FAIL.
+  // In a service, a slot's owner is the node that hosts its primary. Service::TokenFor says whether
+  // that node may serve the slot now, which serve_until() and AuthorityFor do not.
   const SlotMap& slots() const { return *slots_; }
   const NodeView* OwnerOf(SlotId slot) const;  // nullptr when unbound.
 

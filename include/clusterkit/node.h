@@ -181,7 +181,8 @@ class Node {
   //
   // In a cluster with a record, commands that change slots, roles or members are requests to the
   // voters. OK then says that the request is on its way, and a RecordEvent tells of a refusal.
-  // ResourceExhausted: 1024 requests are waiting.
+  // ResourceExhausted: 1024 requests are waiting. A member of a group and a node of a service
+  // refuse the commands that change slots or roles, with FailedPrecondition.
   //
   // Begins a new cluster or group with the other new nodes to which the seeds lead: see
   // options.h. Call it at one node, for a first start, and never from code that runs at each
@@ -283,7 +284,7 @@ class Node {
   absl::Status Failover(FailoverMode mode);
   // Gives the slots of this primary to its freshest replica. Writes pause meanwhile, until the
   // replica has all of the data. Ends in the event Departed. FailedPrecondition: this node owns no
-  // slots.
+  // slots, or is of a group or a service.
   absl::Status HandOver(absl::Duration at_most);
   // Hands over as above if this node owns slots, and then falls silent, whether that succeeded or
   // not. Destroy the Node when Departed comes. The node remains a member, and may be started again.
@@ -311,8 +312,8 @@ class Node {
   // Changes options at run time: all but the cluster's name, the seed, redis_peers, and the
   // limits of nodes, frames and queues. Peers hear of another address in the next messages, and
   // dial that address. The bus goes on listening where it did. InvalidArgument: see
-  // Options::Validate, or an option differs that cannot change. FailedPrecondition: a node that
-  // owns slots, or is a replica, cannot become a witness.
+  // Options::Validate, or an option differs that cannot change. FailedPrecondition: a bare node
+  // that owns slots, or is a replica, cannot become a witness.
   absl::Status Reconfigure(const Options& options);
 
   // Calls `then` from the event loop when everything that was asked of this node so far has taken

@@ -36,6 +36,7 @@ struct NodeDetails {
   // For people. Letters, digits, and - _ . / (Redis can read them in a state file).
   std::string name;
   // Keys: one byte or more, letters, digits, and - _ . / :
+  // Those that begin with "clusterkit:" are reserved, and no view shows them.
   // Values: UTF-8 without ASCII control characters.
   std::map<std::string, std::string> metadata;
 

@@ -23,7 +23,7 @@ ElectionStarted::Cause CauseForHost(Cause cause) {
 
 }  // namespace
 
-Candidacy::Candidacy(const Parts& parts, MetadataStore& metadata)
+Candidacy::Candidacy(const BareParts& parts, MetadataStore& metadata)
     : Part(parts),
       process_(parts.process),
       shard_(parts.shard),

@@ -6,6 +6,7 @@
 #include <optional>
 
 #include "bare_node/handover.h"
+#include "bare_node/own_shard.h"
 #include "clusterkit/node_status.h"
 #include "membership/part.h"
 #include "metadata/store.h"
@@ -14,7 +15,7 @@ namespace clusterkit::metadata {
 
 class Candidacy : private Part {
  public:
-  Candidacy(const Parts& parts, MetadataStore& metadata);
+  Candidacy(const BareParts& parts, MetadataStore& metadata);
 
   // --- At a replica ----------------------------------------------------------------------------
   void Failover(FailoverMode mode, const NodeId& primary);

@@ -10,7 +10,7 @@
 
 namespace clusterkit::metadata {
 
-Exports::Exports(const Parts& parts, const MetadataStore& metadata)
+Exports::Exports(const BareParts& parts, const MetadataStore& metadata)
     : Part(parts), shard_(parts.shard), outbox_(parts.outbox), metadata_(metadata) {}
 
 bool Exports::FollowSave() {

@@ -9,6 +9,7 @@
 #include <tuple>
 #include <utility>
 
+#include "bare_node/own_shard.h"
 #include "membership/part.h"
 #include "metadata/store.h"
 
@@ -19,7 +20,7 @@ namespace clusterkit::metadata {
 // verification/moves.pml.
 class Exports : private Part {
  public:
-  Exports(const Parts& parts, const MetadataStore& metadata);
+  Exports(const BareParts& parts, const MetadataStore& metadata);
 
   void Advance();
   const std::optional<ExportRequest>& request() const { return request_; }

@@ -173,7 +173,6 @@ Instant Handover::NextDeadline() const {
   Instant next = Instant::InfiniteFuture();
   if (failover_) next = std::min(next, failover_->until);
   if (pause_) next = std::min(next, pause_->until);
-  if (departing_) next = std::min(next, departing_->until);
   return next;
 }
 
@@ -182,10 +181,6 @@ Instant Handover::NextDeadline() const {
 absl::Status Handover::CheckMayDepart(Departure kind, const Situation& situation) const {
   const NodeTable& table = situation.table;
   const int slots = table.slots().CountOf(table.self_id());
-  if (options_->group) {
-    if (kind != Departure::kHandOver) return absl::OkStatus();
-    return absl::FailedPreconditionError("a member of a group keeps its share until it stops");
-  }
   if (kind == Departure::kHandOver && slots == 0) {
     return absl::FailedPreconditionError("this node owns no slots");
   }
@@ -202,13 +197,9 @@ absl::Status Handover::CheckMayDepart(Departure kind, const Situation& situation
 }
 
 Effects Handover::Depart(Departure kind, absl::Duration at_most, Instant now) {
-  Effects effects;
-  if (departing_) {
-    effects.events.push_back(
-        Departed{departing_->kind, absl::CancelledError("replaced by another command")});
-    if (departing_->successor) EndPause(effects);
-  }
-  departing_ = Departing{kind, now + std::max(at_most, absl::ZeroDuration()), {}, {}, {}};
+  Effects effects = departure_->Begin(kind, at_most, now);
+  if (departing_ && departing_->successor) EndPause(effects);
+  departing_ = Departing();
   return effects;
 }
 
@@ -255,14 +246,13 @@ bool Handover::NewVotersMayAsk(const Situation& situation) const {
   const auto is_new = [&](const NodeView* owner) {
     const PeerFacts& said = situation.table.facts(owner->id);
     // A node that only stops can answer when it is back.
-    const bool awaited = owner->health == Health::kOnline || (leaving() && said.heard);
+    const bool awaited = owner->health == Health::kOnline || (departure_->leaving() && said.heard);
     return awaited && (said.abstaining || !said.claims_slots);
   };
   return std::ranges::count_if(view.slot_owners(), is_new) >= view.Quorum();
 }
 
-Handover::End Handover::AdvancePrimary(const Situation& situation, bool news, bool copy_needed,
-                                       bool votes) {
+Handover::End Handover::AdvancePrimary(const Situation& situation, OwnDeparture::Ties ties) {
   const NodeTable& table = situation.table;
   const Instant now = situation.now;
   const bool primary = table.self().role == Role::kPrimary;
@@ -285,31 +275,20 @@ Handover::End Handover::AdvancePrimary(const Situation& situation, bool news, bo
     end.gone = last.gone;
   };
   if (table.slots().CountOf(table.self_id()) == 0) {
-    // Peers hear what this node is now before it goes, or they would take it for a primary that
-    // failed.
-    const bool late = now >= departing_->until;
-    if (copy_needed) {
-      if (late)
-        finish(absl::FailedPreconditionError("too few copies of safe writes would be left"));
-    } else if (votes && leaving()) {
-      if (late)
-        finish(
-            absl::FailedPreconditionError("this node still votes: check that a majority of the "
-                                          "other voters runs, and leave again"));
-    } else if (late && leaving() && NewVotersMayAsk(situation)) {
-      finish(absl::FailedPreconditionError(
+    const bool may_be_asked = NewVotersMayAsk(situation);
+    ties.held = ties.held || may_be_asked;
+    if (may_be_asked && departure_->leaving()) {
+      ties.obstacle.Update(absl::FailedPreconditionError(
           "the new voters have yet to learn from this node which copies have the safe writes: "
           "leave when they abstain no more"));
-    } else if (late || (!news && !NewVotersMayAsk(situation))) {
-      finish(absl::OkStatus());
     }
+    if (auto verdict = departure_->Judge(ties, now)) finish(*std::move(verdict));
     return end;
   }
-  if (now >= departing_->until) {
+  if (now >= departure_->deadline()) {
     finish(absl::DeadlineExceededError("no replica took over in time"));
     return end;
   }
-  if (options_->group) return end;  // The host is releasing the slots.
   if (departing_->successor) {
     const bool known = table.Find(*departing_->successor) != nullptr;
     if (known && now - departing_->asked < options_->manual_failover_timeout) return end;
@@ -331,15 +310,10 @@ Handover::End Handover::AdvancePrimary(const Situation& situation, bool news, bo
 }
 
 Handover::End Handover::EndDeparture(absl::Status status) {
-  End end;
-  EndPause(end.effects);
-  if (!departing_) return end;
-  const Departure kind = departing_->kind;
+  Effects effects;
+  EndPause(effects);
   departing_.reset();
-  const bool goes = kind == Departure::kStop || (kind == Departure::kLeave && status.ok());
-  if (goes) end.gone = kind;
-  end.effects.events.push_back(Departed{kind, std::move(status)});
-  return end;
+  return departure_->Finish(std::move(status), std::move(effects));
 }
 
 }  // namespace clusterkit

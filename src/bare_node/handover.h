@@ -18,6 +18,7 @@
 #include "clusterkit/types.h"
 #include "membership/effects.h"
 #include "membership/node_table.h"
+#include "membership/own_departure.h"
 
 namespace clusterkit {
 
@@ -31,7 +32,9 @@ namespace clusterkit {
 // Spec: "Manual failover"; docs/internals/rules.md, "Handing over".
 class Handover {
  public:
-  explicit Handover(const Options& options) : options_(&options) {}  // Outlives this.
+  // Both arguments outlive this.
+  Handover(const Options& options, OwnDeparture& departure)
+      : options_(&options), departure_(&departure) {}
 
   // What the node knows at the moment of a call.
   struct Situation {
@@ -80,10 +83,6 @@ class Handover {
   bool pausing() const { return pause_.has_value(); }  // The host is not to execute writes.
   // The successor stands for election, or will soon: this node is not to stand for its own place.
   bool GivesWay() const { return pause_ && pause_->electable; }
-  // This node is about to leave the cluster for good.
-  bool leaving() const { return departing_ && departing_->kind == Departure::kLeave; }
-  // This node is about to stop or to leave.
-  bool goes() const { return departing_ && departing_->kind != Departure::kHandOver; }
   // Writes pause, or this node is about to go: it must not take slots.
   bool busy() const { return pause_ || departing_; }
   // Writes pause, the host has said that it executes none, and the successor could be elected.
@@ -98,16 +97,11 @@ class Handover {
   // Not OK: nothing changed. A departure that is under way is replaced.
   absl::Status CheckMayDepart(Departure kind, const Situation& situation) const;
   Effects Depart(Departure kind, absl::Duration at_most, Instant now);
-  struct End {
-    Effects effects;
-    std::optional<Departure> gone;  // This node is to say and to do nothing more.
-  };
+  using End = OwnDeparture::End;
   // Ends the pause and the departure that are under way, if there are any.
   End EndDeparture(absl::Status status);
-  // `news`: something has changed that peers have not been told yet. `copy_needed`: this node is a
-  // replica, and safe writes depend on its copy. `votes`: a record names this node as a voter.
-  End AdvancePrimary(const Situation& situation, bool news, bool copy_needed = false,
-                     bool votes = false);
+  // `ties` count once this node owns no slots.
+  End AdvancePrimary(const Situation& situation, OwnDeparture::Ties ties);
 
   // The host has reported. The replica waits to hear that the writes have paused.
   Effects OnReplicationReported(const ReplicationStatus& replication) const;
@@ -137,8 +131,6 @@ class Handover {
     Instant until;
   };
   struct Departing {
-    Departure kind = Departure::kHandOver;
-    Instant until;
     std::optional<NodeId> successor;
     Instant asked;
     absl::btree_set<NodeId> tried;
@@ -155,6 +147,7 @@ class Handover {
   bool AnySuccessorLater(const Situation& situation) const;
 
   const Options* options_;
+  OwnDeparture* departure_;
   std::optional<Failover> failover_;
   std::optional<Wanted> wanted_;
   std::optional<Pause> pause_;

@@ -12,7 +12,7 @@
 
 namespace clusterkit::metadata {
 
-InSync::InSync(const Parts& parts, MetadataStore& metadata, Candidacy& candidacy,
+InSync::InSync(const BareParts& parts, MetadataStore& metadata, Candidacy& candidacy,
                const Absences& absences)
     : Part(parts),
       shard_(parts.shard),

@@ -6,6 +6,7 @@
 #include <optional>
 
 #include "bare_node/candidacy.h"
+#include "bare_node/own_shard.h"
 #include "clusterkit/voter_sets.h"
 #include "membership/part.h"
 #include "metadata/absences.h"
@@ -15,7 +16,7 @@ namespace clusterkit::metadata {
 
 class InSync : private Part {
  public:
-  InSync(const Parts& parts, MetadataStore& metadata, Candidacy& candidacy,
+  InSync(const BareParts& parts, MetadataStore& metadata, Candidacy& candidacy,
          const Absences& absences);
 
   // The set of this node's shard in the applied metadata.

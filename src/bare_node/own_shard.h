@@ -1,13 +1,4 @@
-// A bare node: one copy of one shard, whose data the program replicates itself.
-//
-// The node never sees the data. The program reports how far its copy has come, and the node tells
-// it which role to play: primary, or replica of some other node. From those reports the engines of
-// this folder decide whether the node may serve, which replica is fit to succeed it, when a
-// handover is complete, and where a moving slot stands. Elections are held by gossip (gossip/), or
-// asked of the controller (Candidacy) if the cluster has metadata.
-//
-// OwnShard holds the engines that are the same under both protocols. The nodes of groups and
-// services have one too, for a shard without data, and use it mainly to stop and to leave.
+// The state of the shard that a bare node is a copy of.
 
 #ifndef CLUSTERKIT_BARE_NODE_OWN_SHARD_H_
 #define CLUSTERKIT_BARE_NODE_OWN_SHARD_H_
@@ -20,18 +11,19 @@
 #include "bare_node/replica_migration.h"
 #include "bare_node/slot_marks.h"
 #include "bare_node/slot_mover.h"
+#include "membership/parts.h"
 #include "membership/serving.h"
 #include "metadata/copy_sets.h"
 
 namespace clusterkit {
 
-// OwnRole tells the engines that depend on the role when the role changes.
+// These engines are the same with and without metadata. BareNode tells them when the role changes.
 struct OwnShard {
-  // `options` must outlive this object. Serving explains `restarted`.
-  OwnShard(const Options& options, bool restarted, Instant now)
-      : serving(options, restarted, now),
+  // The arguments outlive this object.
+  OwnShard(const Options& options, const Parts& parts)
+      : serving(parts.serving),
         data_guard(options),
-        handover(options),
+        handover(options, parts.departure),
         copy(options),
         copy_sets(options),
         copy_exit(options),
@@ -39,7 +31,7 @@ struct OwnShard {
         slot_mover(options),
         migration(options) {}
 
-  Serving serving;
+  Serving& serving;
   DataGuard data_guard;
   Handover handover;
   OwnCopy copy;
@@ -49,6 +41,17 @@ struct OwnShard {
   SlotMover slot_mover;
   ReplicaMigration migration;
   EmptyShard empty_shard;
+};
+
+class BareNode;
+class SlotTransfers;
+
+// What the parts of a bare node have, beside the parts of any node.
+struct BareParts : Parts {
+  const Parts& lasting;  // The same parts, for whatever may outlive this job.
+  BareNode& node;
+  OwnShard& shard;
+  SlotTransfers& moves;
 };
 
 }  // namespace clusterkit

@@ -4,11 +4,11 @@
 #include <utility>
 
 #include "absl/strings/str_cat.h"
-#include "bare_node/own_role.h"
 #include "bare_node/own_shard.h"
 #include "membership/effect_runner.h"
 #include "membership/heartbeats.h"
 #include "membership/outbox.h"
+#include "membership/own_role.h"
 
 namespace clusterkit {
 namespace {
@@ -48,7 +48,7 @@ absl::Status CheckOwned(const NodeTable& table, const SlotSet& slots, bool owned
 
 }  // namespace
 
-SlotTransfers::SlotTransfers(const Parts& parts)
+SlotTransfers::SlotTransfers(const BareParts& parts)
     : Part(parts),
       shard_(parts.shard),
       outbox_(parts.outbox),

@@ -4,6 +4,7 @@
 #define CLUSTERKIT_BARE_NODE_SLOT_TRANSFERS_H_
 
 #include "absl/status/status.h"
+#include "bare_node/own_shard.h"
 #include "bare_node/slot_mover.h"
 #include "membership/part.h"
 
@@ -12,7 +13,7 @@ namespace clusterkit {
 // The Protocol changes the owner of a slot. Spec: "Cluster live reconfiguration".
 class SlotTransfers : private Part {
  public:
-  explicit SlotTransfers(const Parts& parts);
+  explicit SlotTransfers(const BareParts& parts);
 
   absl::Status BeginExport(const SlotSet& slots, const NodeId& to);
   absl::Status BeginImport(const SlotSet& slots, const NodeId& from);

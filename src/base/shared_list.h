@@ -9,6 +9,7 @@
 #include <cstdint>
 #include <iterator>
 #include <memory>
+#include <span>
 #include <utility>
 #include <vector>
 
@@ -16,7 +17,8 @@
 
 namespace clusterkit {
 
-// Ascending by `ListKey(item)`, a RandomId, with one item for each key.
+// Ascending by `ListKey(item)`, with one item for each key. A key is a RandomId, or is ordered
+// first by the one that its function `leading()` returns.
 //
 // The items lie in 64 buckets, by the first bits of their keys. A copy shares the buckets, and a
 // change copies the one bucket that it touches. So of 2,000 items a new version costs 64 pointers
@@ -129,6 +131,16 @@ class SharedList {
     return &Own(BucketOf(key))[Position(key)];
   }
 
+  // The items whose keys have the same leading() as `least`, and are not below it.
+  template <typename Key>
+  std::span<const T> RunFrom(const Key& least) const {
+    const Bucket* bucket = buckets_[BucketOf(least)].get();
+    if (bucket == nullptr) return {};
+    const std::span<const T> rest = std::span(*bucket).subspan(Position(least));
+    const auto in_run = [&](const T& item) { return ListKey(item).leading() == least.leading(); };
+    return {rest.begin(), std::ranges::partition_point(rest, in_run)};
+  }
+
   // Replaces the item with the same key, if there is one.
   T& Insert(T item) {
     const auto key = ListKey(item);
@@ -183,7 +195,11 @@ class SharedList {
  private:
   template <typename Key>
   static size_t BucketOf(const Key& key) {
-    return key.bytes[0] * kBuckets / 256;
+    if constexpr (requires { key.leading(); }) {
+      return BucketOf(key.leading());
+    } else {
+      return key.bytes[0] * kBuckets / 256;
+    }
   }
   size_t SizeOf(size_t bucket) const {
     return buckets_[bucket] == nullptr ? 0 : buckets_[bucket]->size();

@@ -6,11 +6,12 @@
 #include <utility>
 #include <vector>
 
-#include "bare_node/own_shard.h"
 #include "base/sweep.h"
 #include "clusterkit/failure_detector.h"
 #include "membership/heartbeats.h"
+#include "membership/job.h"
 #include "metadata/pace.h"
+#include "metadata/stored_ids.h"
 #include "view/zone.h"
 
 namespace clusterkit::metadata {
@@ -21,7 +22,6 @@ Controller::Controller(const Parts& parts, MetadataStore& metadata, const Absenc
       process_(parts.process),
       detector_(parts.detector),
       heartbeats_(parts.heartbeats),
-      shard_(parts.shard),
       metadata_(metadata),
       absences_(absences),
       relay_(relay),
@@ -199,7 +199,7 @@ void Controller::ApplyRequests(const std::vector<const Report*>& requesting, Pro
     if (requests.command->kind == MetadataCommand::Kind::kForget &&
         !Unseat(requests.command->node, proposal))
       continue;
-    proposal.Execute(report->id.node, *requests.command);
+    proposal.Execute(report->id.node, WithReplicaId(*requests.command, proposal.content()));
   }
 }
 
@@ -212,7 +212,7 @@ bool Controller::MayElect(const Report& sender, const ElectRequest& request,
   if (request.candidate != sender.id.node) return false;
   const KnownNode* primary = table_.Find(shard.primary);
   if (request.cause > ElectRequest::Cause::kPrimaryAsked || primary == nullptr) return true;
-  if (primary == &self()) return shard_.data_guard.active();
+  if (primary == &self()) return job_->data().missing;
   // This node cannot check the word of a replica whose primary it does not hear.
   if (request.cause == ElectRequest::Cause::kPrimaryAsked && primary->health != Health::kOnline)
     return true;

@@ -77,7 +77,6 @@ class Controller : private Part {
   Process& process_;
   FailureDetector& detector_;
   Heartbeats& heartbeats_;
-  OwnShard& shard_;
   MetadataStore& metadata_;
   const Absences& absences_;
   const Relay& relay_;

@@ -9,6 +9,7 @@
 
 #include "absl/status/status.h"
 #include "metadata/bootstrap/carry_over.h"
+#include "metadata/stored_ids.h"
 #include "slots/slot_sets.h"
 
 namespace clusterkit::metadata {
@@ -56,9 +57,11 @@ std::shared_ptr<const Content> Proposal::Take() {
 void Proposal::Join(Member member, const JoinRequest& request, size_t max_members) {
   const NodeId id = member.id.node;
   const ShardDescriptor* wanted = content_.Find(request.shard);
-  if (content_.IsHosted(id) || (wanted != nullptr && content_.IsHosted(wanted->primary))) return;
+  if (wanted != nullptr && wanted->hosted) return;
   if (content_.group && wanted != nullptr && wanted->primary != id) return;
   Member* known = content_.Find(id);
+  // The formats could not tell such a node from the replica.
+  if (known == nullptr && !FindByStoredIds({id}, content_).empty()) return;
   if (known != nullptr) {
     if (known->id.storage_id != request.replaces || known->id == member.id) return;
   } else if (content_.members.size() >= std::min(max_members, kMaxMembers) ||
@@ -81,32 +84,37 @@ void Proposal::Join(Member member, const JoinRequest& request, size_t max_member
       return;
     }
     EvictAll(id);
-    LeaveShard(id);
+    LeaveShard({id, known->shard});
   }
-  Enter(*known, request.shard);
+  known->shard = request.shard;
+  Enter({id, request.shard}, /*hosted=*/false);
   if (ShardOf(id).primary == id && !known->witness && !request.slots.Empty() && !content_.group)
-    Transfer(Without(request.slots, content_.Owned()), id);
+    Transfer(Without(request.slots, content_.Owned()), {id, request.shard});
 }
 
-void Proposal::Enter(Member& member, const ShardId& shard) {
-  member.shard = shard;
-  if (content_.Find(shard) != nullptr) return;
-  ShardDescriptor descriptor{shard, member.id.node};
+void Proposal::Enter(const ReplicaId& copy, bool hosted) {
+  if (content_.Find(copy.shard) != nullptr) return;
+  ShardDescriptor descriptor{.id = copy.shard, .primary = copy.node, .hosted = hosted};
   descriptor.config_epoch = NextEpoch();
   descriptor.fenced_at = number_;
   content_.shards.Insert(std::move(descriptor));
 }
 
 // The successor of a primary is not elected by this: it leads only if its copy is in sync.
-void Proposal::LeaveShard(const NodeId& node) {
-  ShardDescriptor& shard = ShardOf(node);
-  if (shard.primary != node) return;
-  const Member* successor = nullptr;
-  for (const Member& other : content_.IsHosted(node) ? content().hosted : content().members) {
-    if (other.shard != shard.id || other.id.node == node) continue;
-    if (successor == nullptr || Names(shard.in_sync, other.id.node)) successor = &other;
+void Proposal::LeaveShard(const ReplicaId& copy) {
+  ShardDescriptor& shard = *content_.Find(copy.shard);
+  if (shard.primary != copy.node) return;
+  std::optional<NodeId> successor;
+  const auto consider = [&](const NodeId& node) {
+    if (node != copy.node && (!successor || Names(shard.in_sync, node))) successor = node;
+  };
+  for (const Replica& other : content().ReplicasOf(shard.id)) consider(other.id.node);
+  if (!shard.hosted) {
+    for (const Member& other : content().members) {
+      if (other.shard == shard.id) consider(other.id.node);
+    }
   }
-  if (successor != nullptr) return Appoint(shard, NodeId(successor->id.node));
+  if (successor) return Appoint(shard, *successor);
   content_.orphaned.Add(shard.slots);
   content_.shards.Erase(shard.id);
 }
@@ -114,7 +122,7 @@ void Proposal::LeaveShard(const NodeId& node) {
 void Proposal::Appoint(ShardDescriptor& shard, const NodeId& primary) {
   shard.primary = primary;
   shard.successor = {};
-  content_.Find(primary)->leaving = false;
+  if (shard.hosted) content_.hosted.Find(shard.primary_id())->leaving = false;
   shard.term = shard.config_epoch = NextEpoch();
   shard.elected_process = shard.elected_copy = 0;
   shard.unclean = false;
@@ -132,7 +140,7 @@ void Proposal::Remove(const NodeId& node, bool retired) {
   changed_ = true;
   if (content_.group) Seize(node);
   EvictAll(node);
-  LeaveShard(node);
+  LeaveShard({node, content().Find(node)->shard});
   content_.members.Erase(node);
   if (content_.departed.size() == kMaxDeparted) content_.departed.erase(content_.departed.begin());
   content_.departed.push_back({node, retired});
@@ -156,8 +164,12 @@ bool Proposal::HoldsData(const NodeId& node) const {
 // --- Primaries and in-sync sets ------------------------------------------------------------------
 
 void Proposal::Elect(const ElectRequest& request) {
-  if (content_.Find(request.candidate) == nullptr || content_.group) return;
-  ShardDescriptor& shard = ShardOf(request.candidate);
+  if (const Member* member = content().Find(request.candidate)) Elect(member->shard, request);
+}
+
+void Proposal::Elect(const ShardId& id, const ElectRequest& request) {
+  if (!content_.Has({request.candidate, id}) || content_.group) return;
+  ShardDescriptor& shard = *content_.Find(id);
   const bool own_place = request.cause >= ElectRequest::Cause::kOwnPlace;
   if (own_place != (shard.primary == request.candidate)) return;
   if (request.cause == ElectRequest::Cause::kNewHistory) {
@@ -182,12 +194,12 @@ void Proposal::Elect(const ElectRequest& request) {
   shard.unclean = !in_sync || (shard.in_sync.open() && shard.in_sync.tainted);
 }
 
-void Proposal::Waive(const NodeId& node) {
+void Proposal::Waive(const ReplicaId& copy) {
   changed_ = true;
-  ShardDescriptor& shard = ShardOf(node);
+  ShardDescriptor& shard = *content_.Find(copy.shard);
   shard.in_sync.members.clear();
   shard.in_sync.tainted = true;
-  Appoint(shard, node);
+  Appoint(shard, copy.node);
   shard.unvouched_at = number_;
 }
 
@@ -200,19 +212,23 @@ void Proposal::OpenIdleSet(const CopyId& primary) {
 }
 
 void Proposal::SetInSync(const Report& sender, const CopySet& set) {
-  ShardDescriptor& shard = ShardOf(sender.id.node);
-  if (shard.primary != sender.id.node || shard.elected_process != sender.process) return;
+  SetInSync({sender.id.node, content().Find(sender.id.node)->shard}, sender.process, set);
+}
+
+void Proposal::SetInSync(const ReplicaId& sender, uint64_t process, const CopySet& set) {
+  ShardDescriptor& shard = *content_.Find(sender.shard);
+  if (shard.primary != sender.node || shard.elected_process != process) return;
   if (set.term != shard.term || CopySet::Compare(set, shard.in_sync) <= 0 || !IsSound(set)) return;
   // A replica that was evicted meanwhile is about to erase its copy.
-  const auto is_hosted = [this](const CopyId& copy) { return content_.IsHosted(copy.node); };
-  if (content_.IsHosted(shard.primary) && !std::ranges::all_of(set.members, is_hosted)) return;
+  const auto is_hosted = [&](const CopyId& copy) { return content_.Has({copy.node, shard.id}); };
+  if (shard.hosted && !std::ranges::all_of(set.members, is_hosted)) return;
   const bool tainted = !set.open() && (set.tainted || shard.in_sync.tainted);
   shard.in_sync = set;
   shard.in_sync.tainted = tainted;
   content_.most_copies = std::max<uint64_t>(content_.most_copies, set.members.size());
   shard.most_copies = std::max<uint64_t>(shard.most_copies, set.members.size());
   for (const CopyId& copy : set.members) {
-    if (Member* member = content_.Find(copy.node)) member->filling = false;
+    if (shard.hosted) content_.hosted.Find(ReplicaId{copy.node, shard.id})->filling = false;
   }
   changed_ = true;
 }
@@ -237,12 +253,12 @@ void Proposal::SetExports(const NodeId& sender, const ExportRequest& request) {
   changed_ = true;
 }
 
-void Proposal::Transfer(const SlotSet& slots, const NodeId& to, bool without_data) {
-  ShardDescriptor& target = ShardOf(to);
+void Proposal::Transfer(const SlotSet& slots, const ReplicaId& to, bool without_data) {
+  ShardDescriptor& target = *content_.Find(to.shard);
   if (Without(slots, target.slots).Empty() && !without_data) return;
   changed_ = true;
   // A primary without slots can have become a witness, though it has replicas.
-  if (content_.Find(target.primary)->witness) Appoint(target, to);
+  if (!target.hosted && content().Find(target.primary)->witness) Appoint(target, to.node);
   bool forced = without_data || slots.Intersects(content_.orphaned);
   for (const ShardDescriptor& shard : content().shards) {
     if (&shard == &target || !shard.slots.Intersects(slots)) continue;
@@ -263,7 +279,7 @@ void Proposal::Transfer(const SlotSet& slots, const NodeId& to, bool without_dat
     target.in_sync.tainted = true;
   }
   // A hosted primary has no requests for exports, by which it would call off those to a lost shard.
-  if (without_data && content_.IsHosted(to)) Strike(target, slots);
+  if (without_data && target.hosted) Strike(target, slots);
   content_.orphaned.Remove(slots);
   target.slots.Add(slots);
   target.config_epoch = NextEpoch();
@@ -301,10 +317,17 @@ void Proposal::Execute(const NodeId& sender, const MetadataCommand& command) {
   member->refusal = std::string(result.message());
 }
 
+ReplicaId Proposal::CopyNamedBy(const MetadataCommand& command) const {
+  return {command.node,
+          command.shard.IsZero() ? content_.Find(command.node)->shard : command.shard};
+}
+
 absl::Status Proposal::Carry(const NodeId& sender, const MetadataCommand& command) {
-  const bool names_member = content_.Find(command.node) != nullptr;
+  const bool names_replica = !command.shard.IsZero();
+  const bool names_member =
+      content_.Find(command.node) != nullptr && content_.Has(CopyNamedBy(command));
   const bool recovers = command.kind == Kind::kWaive || command.kind == Kind::kSalvageSlots;
-  if (content_.IsHosted(command.node) && !recovers) return absl::NotFoundError("it names no node");
+  if (names_replica && !recovers) return absl::NotFoundError("it names no node");
   if (!content_.hosted.empty() && !recovers && !command.slots.Empty())
     return absl::FailedPreconditionError("this cluster places its slots by itself");
   if (command.kind == Kind::kForget) {
@@ -324,14 +347,14 @@ absl::Status Proposal::Carry(const NodeId& sender, const MetadataCommand& comman
     ShardOf(sender).config_epoch = content_.epoch;
     return absl::OkStatus();
   }
-  if (content_.Find(command.node)->witness)
+  if (!names_replica && content_.Find(command.node)->witness)
     return absl::FailedPreconditionError("it names a witness");
   if (command.kind == Kind::kReplicate) return Replicate(sender, command);
   if (command.kind != Kind::kWaive) return ChangeSlots(sender, command);
-  if (ShardOf(command.node).term.value != command.number) {
+  if (content_.Find(CopyNamedBy(command).shard)->term.value != command.number) {
     return absl::AbortedError("the shard has had an election since");
   }
-  Waive(command.node);
+  Waive(CopyNamedBy(command));
   return absl::OkStatus();
 }
 
@@ -350,7 +373,7 @@ absl::Status Proposal::ChangeSlots(const NodeId& sender, const MetadataCommand& 
   if (command.kind == Kind::kRemoveSlots) {
     Release(own, Common(slots, own.slots));
   } else {
-    Transfer(slots, command.node, command.kind == Kind::kSalvageSlots);
+    Transfer(slots, CopyNamedBy(command), command.kind == Kind::kSalvageSlots);
   }
   return absl::OkStatus();
 }
@@ -402,26 +425,26 @@ void Proposal::Claim(const ShardId& shard, const SlotSet& slots) {
   const ShardDescriptor& descriptor = *content_.Find(shard);
   if (!content_.IsSplitting(descriptor)) return;
   Transfer(Common(slots, content_.Find(descriptor.parent)->exports.front().slots),
-           descriptor.primary);
+           descriptor.primary_id());
 }
 
 void Proposal::Host(const NodeId& node, const ShardId& shard, bool filling) {
-  const NodeId id = ReplicaAt(node, shard);
+  const ReplicaId id{node, shard};
   changed_ = true;
-  if (Member* known = content_.Find(id)) {
+  if (Replica* known = content_.hosted.Find(id)) {
     known->leaving = false;
     return;
   }
-  Member replica{{id, content_.Find(node)->id.storage_id}, {}, {}, {}};
-  replica.filling = filling;
-  Enter(content_.hosted.Insert(std::move(replica)), shard);
+  content_.hosted.Insert(
+      {.id = id, .storage_id = content().Find(node)->id.storage_id, .filling = filling});
+  Enter(id, /*hosted=*/true);
 }
 
-void Proposal::Evict(const NodeId& replica) {
+void Proposal::Evict(ReplicaId replica) {
   changed_ = true;
-  if (ShardDescriptor& descriptor = ShardOf(replica); descriptor.successor == replica)
+  const ShardId& shard = replica.shard;
+  if (ShardDescriptor& descriptor = *content_.Find(shard); descriptor.successor == replica.node)
     descriptor.successor = {};
-  const ShardId shard = ShardOf(replica).id;
   LeaveShard(replica);
   if (content().Find(shard) == nullptr) {
     for (ShardDescriptor& descriptor : content_.shards)
@@ -431,15 +454,15 @@ void Proposal::Evict(const NodeId& replica) {
 }
 
 void Proposal::EvictAll(const NodeId& node) {
-  for (const NodeId& replica : content_.HostedBy(node)) Evict(replica);
+  for (const ShardId& shard : content_.HostedBy(node)) Evict({node, shard});
 }
 
 void Proposal::Reassign(const MemberId& node) {
   content_.Find(node.node)->id = node;
-  for (const NodeId& replica : content_.HostedBy(node.node)) {
-    if (std::exchange(content_.Find(replica)->id.storage_id, node.storage_id) == node.storage_id)
-      continue;
-    if (ShardOf(replica).primary == replica) Reappoint(ShardOf(replica));
+  for (const ShardId& id : content_.HostedBy(node.node)) {
+    Replica& replica = *content_.hosted.Find(ReplicaId{node.node, id});
+    if (std::exchange(replica.storage_id, node.storage_id) == node.storage_id) continue;
+    if (ShardDescriptor& shard = *content_.Find(id); shard.primary == node.node) Reappoint(shard);
   }
 }
 

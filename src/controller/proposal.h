@@ -35,6 +35,10 @@ class Proposal {
 
   // `member` has its id, addresses and kind. No effect beyond `max_members`.
   void Join(Member member, const JoinRequest& request, size_t max_members);
+  void Elect(const ShardId& id, const ElectRequest& request);
+  // REQUIRES: the shard exists. `process` is that of the sender.
+  void SetInSync(const ReplicaId& sender, uint64_t process, const CopySet& set);
+  // The same two for the shard that the member itself is a copy of.
   void Elect(const ElectRequest& request);
   void SetInSync(const Report& sender, const CopySet& set);
   // A shard without data need not wait for the copies that its in-sync set names.
@@ -52,11 +56,13 @@ class Proposal {
   bool HoldsData(const NodeId& node) const;
   // REQUIRES: a member that does not vote.
   void Remove(const NodeId& node, bool retired);
-  // Makes a member the primary of its shard, and gives up the shard's in-sync set.
-  void Waive(const NodeId& node);
-  // Gives `slots` to the shard of a member. Slots that were not exported to that shard taint it,
+  // Makes a copy the primary of its shard, and gives up the shard's in-sync set.
+  void Waive(const ReplicaId& copy);
+  // Gives `slots` to the shard of a copy. Slots that were not exported to that shard taint it,
   // and so do all slots `without_data`, and those of a tainted shard.
-  void Transfer(const SlotSet& slots, const NodeId& to, bool without_data = false);
+  void Transfer(const SlotSet& slots, const ReplicaId& to, bool without_data = false);
+  // The copy that the command names. REQUIRES: its node is a member.
+  ReplicaId CopyNamedBy(const MetadataCommand& command) const;
 
   // --- Hosted replicas ---------------------------------------------------------------------------
   struct HostedShard {
@@ -73,7 +79,7 @@ class Proposal {
   void Claim(const ShardId& shard, const SlotSet& slots);
   // Adds a replica at a member, or keeps the one that was leaving.
   void Host(const NodeId& node, const ShardId& shard, bool filling);
-  void Evict(const NodeId& replica);
+  void Evict(ReplicaId replica);
   // A member goes on with another storage id, and so do its replicas.
   void Reassign(const MemberId& node);
 
@@ -102,8 +108,9 @@ class Proposal {
   absl::Status Replicate(const NodeId& sender, const MetadataCommand& command);
   SlotSet Importable(const ShardDescriptor& target, uint64_t told) const;
   void Release(ShardDescriptor& shard, const SlotSet& slots);
-  void Enter(Member& member, const ShardId& shard);
-  void LeaveShard(const NodeId& node);
+  // Makes the shard, with this copy as its primary, unless the shard exists.
+  void Enter(const ReplicaId& copy, bool hosted);
+  void LeaveShard(const ReplicaId& copy);
   void Appoint(ShardDescriptor& shard, const NodeId& primary);
   void Reappoint(ShardDescriptor& shard);
   ShardDescriptor& ShardOf(const NodeId& member) {

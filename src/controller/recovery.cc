@@ -5,6 +5,7 @@
 #include <tuple>
 #include <vector>
 
+#include "absl/container/btree_map.h"
 #include "base/successor_rank.h"
 #include "controller/proposal.h"
 
@@ -24,14 +25,23 @@ SuccessorRank RankOf(const Survivor& survivor) {
   return {.synced = progress.synced, .history = progress.history, .offset = progress.offset};
 }
 
+// A command that names the copy of `shard` at `node`.
+MetadataCommand Naming(const NodeId& node, const ShardDescriptor& shard, MetadataCommand command) {
+  command.node = node;
+  if (shard.hosted) command.shard = shard.id;
+  return command;
+}
+
 // A survivor of the shard that has the fewest slots, but has some.
 const Survivor* BestSurvivor(const Content& content, const Survivors& survivors) {
   const Survivor* successor = nullptr;
   int fewest = 0;
-  for (const auto& [id, survivor] : survivors) {
-    const SlotRuns& slots = content.ShardOf(id)->slots;
+  for (const Survivor& survivor : survivors) {
+    const ShardDescriptor& shard = *content.Find(survivor.shard);
+    const SlotRuns& slots = shard.slots;
     const int count = slots.Empty() ? kSlotCount + 1 : slots.Count();
-    if (content.Find(id)->witness || (successor != nullptr && count >= fewest)) continue;
+    const bool witness = !shard.hosted && content.Find(survivor.id.node)->witness;
+    if (witness || (successor != nullptr && count >= fewest)) continue;
     successor = &survivor;
     fewest = count;
   }
@@ -44,14 +54,12 @@ void GiveUpArrivals(const ShardDescriptor& lost, const Content& content, const S
   SlotSet slots;
   for (const ShardDescriptor& source : content.shards) {
     for (const Export& entry : source.exports) {
-      const auto holds_source = [&](const auto& survivor) {
-        return content.Find(survivor.first)->shard == source.id;
-      };
       // The slots of a source that is lost as well go to the successor.
-      if (entry.to != lost.id || std::ranges::none_of(survivors, holds_source)) continue;
+      if (entry.to != lost.id || !std::ranges::contains(survivors, source.id, &Survivor::shard))
+        continue;
       slots.Add(entry.slots);
       recovery.commands.push_back(
-          {MetadataCommand::Kind::kSalvageSlots, entry.slots, source.primary});
+          Naming(source.primary, source, {MetadataCommand::Kind::kSalvageSlots, entry.slots}));
     }
   }
   if (slots.Empty() && !lost.slots.Empty() && !content.IsSplitting(lost)) return;
@@ -70,8 +78,7 @@ Recovery PlanRecovery(const Version& version, const Survivors& survivors) {
   RecoveryPlan& plan = recovery.plan;
   plan.cluster_id = version.cluster;
   const auto survives = [&](const MemberId& voter) {
-    const auto found = survivors.find(voter.node);
-    return found != survivors.end() && found->second.id == voter;
+    return std::ranges::contains(survivors, voter, &Survivor::id);
   };
   if (!version.voters.IsQuorum(survives)) {
     for (const MemberId& voter : version.voters) {
@@ -84,12 +91,12 @@ Recovery PlanRecovery(const Version& version, const Survivors& survivors) {
   const auto give_up = [&](const ShardId& shard, const SlotSet& slots) {
     if (successor == nullptr || slots.Empty()) return;
     plan.shards.push_back({shard, slots, /*all_data=*/true});
-    recovery.commands.push_back({MetadataCommand::Kind::kSalvageSlots, slots, successor->id.node});
+    recovery.commands.push_back(Naming(successor->id.node, *content.Find(successor->shard),
+                                       {MetadataCommand::Kind::kSalvageSlots, slots}));
   };
   give_up(ShardId(), content.orphaned);
   absl::btree_map<ShardId, std::vector<const Survivor*>> by_shard;
-  for (const auto& [id, survivor] : survivors)
-    by_shard[content.Find(id)->shard].push_back(&survivor);
+  for (const Survivor& survivor : survivors) by_shard[survivor.shard].push_back(&survivor);
   for (const ShardDescriptor& descriptor : content.shards) {
     const Survivor* freshest = nullptr;
     bool heals = !content.HasData(descriptor);
@@ -110,7 +117,8 @@ Recovery PlanRecovery(const Version& version, const Survivors& survivors) {
     }
     plan.shards.push_back({descriptor.id, descriptor.slots, !freshest->progress.synced});
     recovery.commands.push_back(
-        {MetadataCommand::Kind::kWaive, {}, freshest->id.node, descriptor.term.value});
+        Naming(freshest->id.node, descriptor,
+               {.kind = MetadataCommand::Kind::kWaive, .number = descriptor.term.value}));
   }
   return recovery;
 }
@@ -139,11 +147,12 @@ VersionPtr NextGeneration(const Version& base, const MemberId& maker, uint64_t c
   }
   proposal.SetVoters({maker});
   for (const MetadataCommand& command : commands) {
-    if (command.kind == MetadataCommand::Kind::kWaive) proposal.Waive(command.node);
+    if (command.kind == MetadataCommand::Kind::kWaive)
+      proposal.Waive(proposal.CopyNamedBy(command));
     if (command.kind == MetadataCommand::Kind::kForget)
       proposal.Remove(command.node, /*retired=*/false);
     if (command.kind == MetadataCommand::Kind::kSalvageSlots)
-      proposal.Transfer(command.slots, command.node, /*without_data=*/true);
+      proposal.Transfer(command.slots, proposal.CopyNamedBy(command), /*without_data=*/true);
   }
   const Stamp stamp{base.stamp.term + 1, base.stamp.number + 1};
   return std::make_shared<const Version>(Version{cluster, stamp, {maker}, proposal.Take()});

@@ -6,7 +6,6 @@
 #include <cstdint>
 #include <vector>
 
-#include "absl/container/btree_map.h"
 #include "clusterkit/record.h"
 #include "metadata/control_message.h"
 
@@ -14,14 +13,15 @@ namespace clusterkit::metadata {
 
 // Model: verification/generation.pml.
 
-// A member that the recovering node reaches, or that node itself.
+// A copy at the recovering node, or at a member that this node reaches.
 struct Survivor {
   MemberId id;        // With the storage id that the member has now.
+  ShardId shard;      // The member's own, or that of a replica that it hosts.
   uint64_t copy = 0;  // Zero: the member has not told.
   Progress progress;
   bool unverified = false;  // See ReplicationStatus::data_unverified.
 };
-using Survivors = absl::btree_map<NodeId, Survivor>;
+using Survivors = std::vector<Survivor>;
 
 struct Recovery {
   RecoveryPlan plan;

@@ -6,7 +6,6 @@
 #include <vector>
 
 #include "absl/strings/str_cat.h"
-#include "base/member_tags.h"
 #include "base/status_macros.h"
 #include "clusterkit/describe.h"
 #include "controller/assignment/load_estimate.h"
@@ -61,7 +60,7 @@ GroupMember::GroupMember(Ownership ownership, const SeedOptions& seeds, Ports po
 GroupMember::~GroupMember() { state_.End(); }
 
 absl::Status GroupMember::Start() {
-  CLUSTERKIT_RETURN_IF_ERROR(TellTags());
+  CLUSTERKIT_RETURN_IF_ERROR(Announce());
   if (arbiter_) CLUSTERKIT_RETURN_IF_ERROR(arbiter_->Start());
   CLUSTERKIT_RETURN_IF_ERROR(seeds_.Start());
   if (arbiter_)
@@ -71,21 +70,8 @@ absl::Status GroupMember::Start() {
   return absl::OkStatus();
 }
 
-void GroupMember::PutTags(NodeDetails& details) const {
-  auto& tags = details.metadata;
-  tags.erase(Partitions::kKey);
-  tags.erase(kYieldsTag);
-  if (partitions_.stated() != 0) tags[Partitions::kKey] = absl::StrCat(partitions_.stated());
-  if (told_yield_) tags[kYieldsTag] = "yes";
-}
-
-absl::Status GroupMember::TellTags() {
-  const NodeDetails& told = ports_.node.options().details;
-  if (Partitions::ToldIn(told) == partitions_ && Yields(told) == told_yield_)
-    return absl::OkStatus();
-  Options options = ports_.node.options();
-  PutTags(options.details);
-  return ports_.node.Reconfigure(options);
+absl::Status GroupMember::Announce() {
+  return ports_.announce({.partitions = partitions_.stated(), .yields = told_yield_});
 }
 
 void GroupMember::CheckPartitions(const ClusterView& view, Instant now) {
@@ -98,7 +84,7 @@ void GroupMember::CheckPartitions(const ClusterView& view, Instant now) {
   }
   if (view.self().slot_count > 0) return;
   for (const NodeView* owner : view.slot_owners()) {
-    const Partitions theirs = Partitions::ToldIn(owner->details);
+    const Partitions theirs(owner->job.partitions);
     if (theirs == partitions_ || !owner->linked || owner->health != Health::kOnline) continue;
     return Say(absl::FailedPreconditionError(absl::StrCat(
         "this member has ", PartitionsInWords(partitions_), ", and the owners of the slots have ",
@@ -150,7 +136,7 @@ void GroupMember::Advance() {
   Instant now = ports_.loop.Now();
   if (now >= next_tick_) {
     seeds_.Tick();
-    if (const absl::Status told = TellTags(); !told.ok()) Say(told);
+    if (const absl::Status told = Announce(); !told.ok()) Say(told);
     CheckPartitions(*ports_.node.view(), now);
     next_tick_ = now + (seeds_.placed() && ports_.node.view()->record() != nullptr ? kOncePlaced
                                                                                    : kWhileSeeking);
@@ -176,7 +162,7 @@ void GroupMember::Advance() {
   // The controller must not give slots to a member that still drains.
   const bool yields =
       state_.yields() || (told_yield_ && !grants_.held().Empty() && report_.term == spent_term_);
-  if (std::exchange(told_yield_, yields) != yields) TellTags().IgnoreError();  // The tick says why.
+  if (std::exchange(told_yield_, yields) != yields) Announce().IgnoreError();  // The tick says why.
   if (const std::vector<float> loads = state_.TakeLoads(); !loads.empty()) TakeLoads(loads);
   if (load_.unsent && now - load_.sent_at >= ports_.node.options().node_timeout / 2) {
     report_.load = std::exchange(load_.unsent, std::nullopt);

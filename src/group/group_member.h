@@ -93,6 +93,7 @@ class GroupMember {
     Node& node;
     EventLoop& loop;
     std::function<void(std::shared_ptr<const metadata::OwnerReport>)> report;
+    std::function<absl::Status(const JobDetails&)> announce;
     std::function<void(std::string)> warn;
     std::function<void()> wake;  // Any thread. Has Advance() called.
   };
@@ -109,16 +110,13 @@ class GroupMember {
   Instant NextDeadline() const;
   void OnEvent(const Event& event);
 
-  // Sets the library's own pairs, which the host's Reconfigure must not drop.
-  void PutTags(NodeDetails& details) const;
-
   // See Node for these.
   absl::Status SetConfig(std::string value, std::optional<uint64_t> if_version,
                          SharedConfig::Done done);
   absl::Status ReportLoad(std::span<const SlotLoad> loads);
 
  private:
-  absl::Status TellTags();
+  absl::Status Announce();
   void CheckPartitions(const ClusterView& view, Instant now);
   void Publish(std::shared_ptr<const ClusterView> view);
   void TakeLoads(std::span<const float> by_slot);

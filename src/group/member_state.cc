@@ -4,7 +4,6 @@
 #include <utility>
 
 #include "absl/strings/str_cat.h"
-#include "base/member_tags.h"
 #include "base/status_macros.h"
 #include "metadata/hosting.h"
 
@@ -34,7 +33,7 @@ Roster::MemberList ListMembers(const ClusterView& view, const metadata::Content&
     MemberInfo& member = members.emplace_back(
         MemberInfo{node->id, node->client, node->details.metadata, node.get() == &view.self()});
     if (member.address.host.empty()) member.address.host = node->bus.host;
-    std::erase_if(member.metadata, [](const auto& pair) { return IsInternalTag(pair.first); });
+    member.metadata.erase("seeking");  // The nodes of 0.4.0 set this key while they join.
   }
   return members;
 }

@@ -8,7 +8,6 @@
 #include <vector>
 
 #include "absl/strings/str_cat.h"
-#include "bare_node/own_shard.h"
 #include "base/check.h"
 #include "clusterkit/failure_detector.h"
 #include "clusterkit/message.h"
@@ -106,7 +105,6 @@ bool IsProxied(const Link& link, const Hello& hello) {
 Handshake::Handshake(const Parts& parts)
     : Part(parts),
       process_(parts.process),
-      shard_(parts.shard),
       detector_(parts.detector),
       membership_(parts.membership),
       connections_(parts.connections),
@@ -349,7 +347,7 @@ bool Handshake::TurnAwayNewcomer(const Link& link, const Hello& hello) {
 void Handshake::EndIfTwin(const Link& link, const Goodbye& goodbye) {
   const std::optional<NodeId>& peer = link.peer ? link.peer : link.target;
   if (!peer || table_.Find(*peer) == nullptr || !goodbye.text.starts_with(kTwinText)) return;
-  shard_.serving.Revoke();
+  serving_.Revoke();
   process_.gone = true;
   protocol_->OnTwin();
   connections_.CloseAll();

@@ -36,7 +36,6 @@ class Handshake : private Part {
   void EndIfTwin(const Link& link, const Goodbye& goodbye);
 
   Process& process_;
-  OwnShard& shard_;
   FailureDetector& detector_;
   Membership& membership_;
   Connections& connections_;

@@ -4,10 +4,9 @@
 #include <utility>
 #include <vector>
 
-#include "bare_node/own_role.h"
-#include "bare_node/own_shard.h"
 #include "clusterkit/failure_detector.h"
 #include "membership/heartbeats.h"
+#include "membership/job.h"
 #include "membership/outbox.h"
 #include "membership/protocol.h"
 #include "metadata/hosting.h"
@@ -16,11 +15,9 @@ namespace clusterkit {
 
 HealthMonitor::HealthMonitor(const Parts& parts)
     : Part(parts),
-      shard_(parts.shard),
       detector_(parts.detector),
       outbox_(parts.outbox),
       heartbeats_(parts.heartbeats),
-      role_(parts.role),
       protocol_(parts.protocol) {}
 
 void HealthMonitor::Untrack(const NodeId& node) {
@@ -116,7 +113,7 @@ void HealthMonitor::OnTold(const NodeId& subject, Health health, const NodeId& v
 // short for a stall, the subject's next answer ends such a FAIL. A primary that steps down only
 // pretends to stall, and must learn that its successors have failed.
 bool HealthMonitor::MayReadOldReports() {
-  return HostIsStalled() && !shard_.data_guard.steps_down() && View().record() != nullptr;
+  return HostIsStalled() && !job_->data().steps_down && View().record() != nullptr;
 }
 
 void HealthMonitor::EvaluateTouched() {
@@ -165,8 +162,7 @@ void HealthMonitor::ApplyHealth(const HealthChanged& change) {
       outbox_.SendTo(peer, FailNotice{change.id, change.reporters});
     }
   }
-  if (self().primary == change.id)
-    role_.SendProgress(/*final=*/!shard_.copy.Replicates(self().primary));
+  if (self().primary == change.id) job_->OnPrimaryFailed();
 }
 
 // Only a voter's report counts. The report goes straight to the suspect's replicas, which need it.

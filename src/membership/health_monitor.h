@@ -39,11 +39,9 @@ class HealthMonitor : private Part {
   void QueueReports(const NodeId& subject, bool suspected);
   void TraceHealth(const KnownNode& node, Health to, bool vote_open);
 
-  OwnShard& shard_;
   FailureDetector& detector_;
   Outbox& outbox_;
   Heartbeats& heartbeats_;
-  OwnRole& role_;
   const std::unique_ptr<Protocol>& protocol_;
   absl::btree_set<NodeId> touched_;
   absl::btree_map<NodeId, std::vector<SuspicionReport::Item>> reports_;  // By receiver.

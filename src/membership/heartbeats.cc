@@ -4,7 +4,6 @@
 #include <utility>
 #include <vector>
 
-#include "bare_node/own_shard.h"
 #include "clusterkit/failure_detector.h"
 #include "clusterkit/gossip_engine.h"
 #include "membership/connections.h"
@@ -24,7 +23,6 @@ uint64_t StampOf(Instant sent) {
 Heartbeats::Heartbeats(const Parts& parts)
     : Part(parts),
       process_(parts.process),
-      shard_(parts.shard),
       detector_(parts.detector),
       gossip_(parts.gossip),
       membership_(parts.membership),
@@ -72,10 +70,10 @@ void Heartbeats::SendPings() {
 // Pings voters ahead of schedule when the lease or the decider needs their answers.
 void Heartbeats::AskVoters() {
   const auto [must_hear_all, former_voters, repeats] = protocol_->WhomToHear();
-  if (!must_hear_all && !shard_.serving.NeedsAnswers(View(), now_)) return;
+  if (!must_hear_all && !serving_.NeedsAnswers(View(), now_)) return;
   if (now_ < next_question_) return;
   // If the lease has not grown, the voters that were asked last gave too few answers.
-  const Instant lease = shard_.serving.lease()->until();
+  const Instant lease = serving_.lease()->until();
   const bool again = std::exchange(lease_when_asked_, lease) == lease;
   next_question_ = now_ + options_.RankUnit();
   const std::vector<NodeId> voters =

@@ -42,7 +42,6 @@ class Heartbeats : private Part {
   void SendNews(Link& link, Heartbeat::Kind kind, uint64_t stamp);
 
   Process& process_;
-  OwnShard& shard_;
   FailureDetector& detector_;
   GossipEngine& gossip_;
   Membership& membership_;

@@ -13,6 +13,7 @@
 #include "membership/connections.h"
 #include "membership/health_monitor.h"
 #include "membership/heartbeats.h"
+#include "membership/job_details.h"
 #include "membership/membership.h"
 #include "membership/outbox.h"
 #include "membership/peers.h"
@@ -194,11 +195,9 @@ void Inbox::ApplyDetails(const Header& header) {
   if (!header.details && header.details_digest != 0) return;  // The echoed digest will fetch them.
   if (header.details && !header.details->Validate().ok()) return;
   KnownNode& node = table_.Edit(header.sender);
-  const NodeDetails before = node.details;
-  node.SetDetails(header.details.value_or(NodeDetails()));
-  if (node.details == before) return;
+  if (!node.SetDetails(header.details.value_or(NodeDetails()))) return;
   outbox_.SaveLater();
-  Emit(NodeDetailsChanged{NodeDetailsChanged::Cause::kSaidSo, node.id, node.details});
+  Emit(NodeDetailsChanged{NodeDetailsChanged::Cause::kSaidSo, node.id, ProgramsPart(node.details)});
 }
 
 void Inbox::OnHeartbeat(Link& link, const Header& header, const Heartbeat& heartbeat) {

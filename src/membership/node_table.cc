@@ -1,6 +1,7 @@
 #include "base/check.h"
 #include "base/successor_rank.h"
 #include "base/visits.h"
+#include "membership/job_details.h"
 #include "membership/node_table.h"
 
 #include <algorithm>
@@ -8,6 +9,13 @@
 #include <utility>
 
 namespace clusterkit {
+
+bool KnownNode::SetDetails(NodeDetails to) {
+  const NodeDetails before = std::exchange(details, std::move(to));
+  details_digest = details.Digest();
+  job = JobsPart(details);
+  return ProgramsPart(before) != ProgramsPart(details);
+}
 
 NodeTable::NodeTable(KnownNode self, uint64_t edits) : self_(self.id), edits_(edits + 1) {
   std::unique_ptr<Entry>& entry = nodes_[self_];
@@ -240,7 +248,8 @@ void NodeTable::Show(const NodeId& id) {
   view->replica_priority = node.replica_priority;
   view->linked = node.linked || id == self_;
   view->slot_count = slots_->CountOf(id);
-  view->details = node.details;
+  view->details = ProgramsPart(node.details);
+  view->job = node.job;
   if (node.shard == self().shard || node.primary == self_) of_shard_.insert(id);
   if (!node.far && (!view->linked || view->health != Health::kOnline)) troubled_.insert(id);
   Index(before.get(), shown_.Insert(std::move(view)).get(), node.far);

@@ -42,13 +42,12 @@ struct KnownNode {
   // This node keeps no link to it, and shows what a voter tells of it. Set by NodeTable::SetFar().
   bool far = false;
   bool described = false;  // This process has learned its details, from itself or from a voter.
-  NodeDetails details;
+  NodeDetails details;  // As they travel, with the job's part: see job_details.h.
   uint64_t details_digest = 0;
+  JobDetails job;
 
-  void SetDetails(NodeDetails to) {
-    details = std::move(to);
-    details_digest = details.Digest();
-  }
+  // Returns whether the program's part has changed.
+  bool SetDetails(NodeDetails to);
 };
 
 // What a peer said, kept apart from what follows from it. Does not appear in views.

@@ -5,9 +5,9 @@
 #include <utility>
 #include <variant>
 
-#include "bare_node/own_shard.h"
 #include "base/overloaded.h"
 #include "membership/connections.h"
+#include "membership/job.h"
 #include "membership/protocol.h"
 
 namespace clusterkit {
@@ -31,7 +31,6 @@ bool Binds(const Header& before, const Header& after) {
 
 Outbox::Outbox(const Parts& parts)
     : Part(parts),
-      shard_(parts.shard),
       ready_(parts.ready),
       connections_(parts.connections),
       protocol_(parts.protocol) {}
@@ -60,11 +59,11 @@ void Outbox::Refresh() {
   Header header = MakeHeader();
   const uint64_t promises = protocol_->Promises();
   if (std::exchange(promises_, promises) != promises || Binds(facts_->header, header)) SaveFirst();
-  if (header == facts_->header && shard_.slot_marks.version() == facts_->open_slots_version) return;
+  const std::shared_ptr<const OpenSlots>& open_slots = job_->data().open_slots;
+  if (header == facts_->header && open_slots == facts_->open_slots) return;
   ++header.facts_version;
   facts_ = std::make_shared<Facts>(Facts{std::move(header), table_.OwnSlots(), self().details,
-                                         protocol_->CountedVoters(), shard_.slot_marks.open(),
-                                         shard_.slot_marks.version()});
+                                         protocol_->CountedVoters(), open_slots});
   if (!saves_.SyncPending()) durable_facts_ = facts_;
 }
 
@@ -75,9 +74,7 @@ bool Outbox::WaitsForSave(const MessageBody& body) const {
       // it can count the pong towards its lease.
       [this](const SlotUpdate& update) { return update.owner == table_.self_id(); },
       // A primary may step down because its disk hangs.
-      [this](const StandRequest& stand) {
-        return !stand.catch_up && !shard_.data_guard.steps_down();
-      },
+      [this](const StandRequest& stand) { return !stand.catch_up && !job_->data().steps_down; },
       [](const SuspicionReport&) { return false; }, [](const FailNotice&) { return false; },
       [](const ProgressReport&) { return false; }, [](const PauseRequest&) { return false; },
       [](const FailoverAuthRefusal&) { return false; }, [](const auto&) { return true; }};
@@ -108,13 +105,7 @@ bool Outbox::Enqueue(Link& link, MessageBody body, bool durable) {
   message.header = facts.header;
   message.body = std::move(body);
   message.header.current_epoch = epoch_.value();
-  message.header.progress = shard_.copy.progress();
-  // The flag is set even while a save hangs, or the successors would give up their election.
-  if (shard_.data_guard.steps_down()) message.header.data_missing = true;
-  message.header.writes_paused = shard_.handover.Paused(shard_.copy.status());
-  const bool leaves =
-      link.peer && table_.Find(*link.peer) != nullptr && table_.facts(*link.peer).leaves_shard;
-  message.header.left_out = leaves && shard_.copy_sets.LeftOut(*link.peer);
+  job_->Complete(message.header, link.peer);
   message.header.vote_open = protocol_->HasOpenVote();
   message.header.taking_over =
       IsPrimary() && (facts.header.role == Role::kReplica || facts.header.term < self().term);
@@ -179,11 +170,9 @@ Header Outbox::MakeHeader() const {
   header.no_failover = options_.no_failover;
   header.safe_writes = options_.safe_writes;
   header.replica_priority = options_.replica_priority;
-  header.leaves_shard = shard_.copy_exit.Asks(now_);
-  header.progress_unknown = !shard_.copy.reported();
-  header.data_missing = shard_.data_guard.active();
+  job_->Describe(header);
   protocol_->Describe(header);
-  header.state = shard_.serving.state();
+  header.state = serving_.state();
   header.facts_version = facts_->header.facts_version;
   return header;
 }

@@ -25,7 +25,6 @@ struct Facts {
   NodeDetails details;
   std::vector<Voter> voters;
   std::shared_ptr<const OpenSlots> open_slots;
-  uint64_t open_slots_version = 0;
 };
 
 // A message leaves at once if it only describes the node as it was when last durable, so that a
@@ -78,7 +77,6 @@ class Outbox : private Part {
   bool Enqueue(Link& link, MessageBody body, bool durable);
   Header MakeHeader() const;
 
-  OwnShard& shard_;
   Ready& ready_;
   Connections& connections_;
   const std::unique_ptr<Protocol>& protocol_;

@@ -3,7 +3,7 @@
 // Each node keeps a table of all nodes that it knows, and pings its peers. Each ping also gossips
 // about a few third nodes. A peer that does not answer is suspected (PFAIL), and is marked as
 // failed (FAIL) when a majority of the voters suspects it. This is the same in every cluster. What
-// follows from a failure is decided elsewhere, behind the interface Protocol.
+// follows from a failure is decided elsewhere, behind the interfaces Protocol and Job.
 //
 // The work is divided among parts, such as Connections, Handshake, Inbox, Heartbeats and Outbox. A
 // part does no I/O. It changes the node table, and adds messages, saves and events to the batch in
@@ -16,8 +16,8 @@
 #include <memory>
 #include <utility>
 
-#include "bare_node/own_shard.h"
 #include "membership/parts.h"
+#include "membership/serving.h"
 #include "membership/telemetry.h"
 #include "membership/topology.h"
 
@@ -36,7 +36,8 @@ class Part {
         table_(topology_.table()),
         epoch_(topology_.epoch()),
         telemetry_(parts.telemetry),
-        serving_(parts.shard.serving) {}
+        serving_(parts.serving),
+        job_(parts.job) {}
   ~Part() = default;
 
   const KnownNode& self() const { return table_.self(); }
@@ -60,9 +61,8 @@ class Part {
   NodeTable& table_;
   CurrentEpoch& epoch_;
   Telemetry& telemetry_;
-
- private:
-  const Serving& serving_;
+  Serving& serving_;
+  const std::unique_ptr<Job>& job_;
 };
 
 }  // namespace clusterkit

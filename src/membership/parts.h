@@ -4,12 +4,15 @@
 #define CLUSTERKIT_MEMBERSHIP_PARTS_H_
 
 #include <cstdint>
+#include <functional>
 #include <memory>
 #include <optional>
 
+#include "clusterkit/cluster_view.h"
 #include "clusterkit/options.h"
 #include "clusterkit/random.h"
 #include "clusterkit/record.h"
+#include "clusterkit/state_store.h"
 #include "clusterkit/time.h"
 
 namespace clusterkit {
@@ -22,14 +25,15 @@ class FailureDetector;
 class GossipEngine;
 class HealthMonitor;
 class Heartbeats;
+class Job;
+class Serving;
 class Telemetry;
 class Membership;
 class Outbox;
+class OwnDeparture;
 class OwnRole;
 class Peers;
-class SlotTransfers;
 class Topology;
-struct OwnShard;
 struct Ready;
 namespace metadata {
 class Arbitration;
@@ -45,8 +49,7 @@ struct Process {
   bool gone = false;                   // The node has stopped, has left, or has ended as a twin.
   std::optional<uint64_t> store = {};  // StateStore::Identity(). Empty: the node keeps no metadata.
   uint64_t messages = 0;               // How many control messages this process has made.
-  std::shared_ptr<const metadata::HostReport> host = nullptr;    // See Node::ReportHosting.
-  std::shared_ptr<const metadata::OwnerReport> owner = nullptr;  // Of a member of a group.
+  JobDetails job_details = {};         // Of this node.
   Instant began = now;
   bool began_empty = false;  // The process has found no stored state.
   bool resets = false;       // See NodeCore::PromiseResets.
@@ -62,7 +65,8 @@ struct Process {
 // NodeCore::Impl owns them all.
 struct Parts {
   Process& process;
-  OwnShard& shard;
+  Serving& serving;
+  OwnDeparture& departure;
   Ready& ready;
   Topology& topology;
   Telemetry& telemetry;
@@ -77,10 +81,12 @@ struct Parts {
   HealthMonitor& health;
   Peers& peers;
   OwnRole& role;
-  SlotTransfers& moves;
   metadata::SeedDialer& seeds;
   metadata::Arbitration& arbitration;
+  const std::unique_ptr<Job>& job;
   const std::unique_ptr<Protocol>& protocol;
+  // Makes the protocol with which the node goes on after a reset.
+  std::function<std::unique_ptr<Protocol>(std::optional<VoteLedgerState>)> protocol_after_reset;
 };
 
 }  // namespace clusterkit

@@ -60,13 +60,17 @@ class Protocol {
   virtual void OnOtherCluster(const Link& /*link*/, const Hello& /*hello*/, bool /*trusted*/) {}
 
   // --- What happens here -----------------------------------------------------------------------
+  // The node table has been loaded from the disk.
+  virtual void OnRestart() {}
   // An error means that nothing has changed.
   virtual absl::Status Execute(const Command& command) = 0;
   virtual void OnLinked(const NodeId& peer) = 0;
   virtual void OnNodeAdded(const NodeId& node) = 0;
   virtual void OnNodeRemoved(const NodeId& node) = 0;
   virtual void OnNewRole() = 0;
-  virtual void OnReplicationReported() = 0;
+  // The node has another job from now on. The former one lasts until this call returns.
+  virtual void OnNewJob() {}
+  virtual void OnReplicationReported() {}
   // Returns whether the save may have consequences to draw.
   virtual bool OnSaved() = 0;
   // A peer has found another process with this node's id, and this one ends.
@@ -102,6 +106,7 @@ class Protocol {
   // --- Questions -------------------------------------------------------------------------------
   // Returns whether a node that is about to be added needs no link: see Peers::SetFar().
   virtual bool IsFar(const NodeId& /*node*/) const { return false; }
+  virtual bool GoesByGossip() const { return false; }  // Only a bare node can.
   // Returns whether this node adds the nodes of which peers tell.
   virtual bool LearnsByGossip() const { return true; }
   virtual std::string WhyNoCluster() const { return {}; }  // See SeedPort.

@@ -16,7 +16,7 @@ Serving::Serving(const Options& options, bool restarted, Instant now)
 
 // A member of a group shows by its lease that it is fit to get slots.
 bool Serving::WantsLease(const ClusterView& view) const {
-  return view.self().role == Role::kPrimary &&
+  return !hosts_replicas_ && view.self().role == Role::kPrimary &&
          (view.self().slot_count > 0 || (options_->group && view.record() != nullptr));
 }
 

@@ -22,6 +22,9 @@ class Serving {
   Serving(const Options& options, bool restarted, Instant now);
 
   // --- Lease ---------------------------------------------------------------------------------
+  // The primaries that this node hosts have leases of their own, so the node needs none.
+  void LeaveLeasesToReplicas() { hosts_replicas_ = true; }
+  bool WantsLease(const ClusterView& view) const;
   // Whether a lease may be extended: this node owns slots, has their data, and its host runs.
   bool MayServe(const ClusterView& view, Instant now) const;
   void Extend(const ServeLease::Ends& ends);
@@ -51,7 +54,6 @@ class Serving {
   bool HostStalled(Instant now) const;
 
  private:
-  bool WantsLease(const ClusterView& view) const;
 
   const Options* options_;
   Instant started_;
@@ -64,6 +66,7 @@ class Serving {
   std::optional<Instant> minority_since_;  // Last moment in a minority.
   std::optional<Instant> host_alive_;
   bool silent_ = false;
+  bool hosts_replicas_ = false;
 };
 
 }  // namespace clusterkit

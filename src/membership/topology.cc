@@ -5,24 +5,26 @@
 #include <optional>
 #include <vector>
 
+#include "membership/job.h"
+
 namespace clusterkit {
 
 const std::shared_ptr<const ClusterView>& Topology::View() {
-  const Serving& serving = shard_.serving;
-  const bool awaits_copy = table_.self().role == Role::kReplica && !shard_.copy.progress().synced;
+  const Job::OwnData data = job_->data();
+  const bool awaits_copy =
+      table_.self().role == Role::kReplica && !data.replication.progress.synced;
   const bool current =
-      view_ != nullptr && !table_.view_outdated() && view_->state() == serving.state() &&
-      view_->down_reason() == serving.reason() &&
-      view_->data_missing() == shard_.data_guard.active() && lease_ == serving.lease().get() &&
-      &view_->open_slots() == shard_.slot_marks.open().get() &&
-      &view_->copies() == shard_.copy_sets.copies().get() && view_->record() == record_.get() &&
+      view_ != nullptr && !table_.view_outdated() && view_->state() == serving_.state() &&
+      view_->down_reason() == serving_.reason() && view_->data_missing() == data.missing &&
+      lease_ == serving_.lease().get() && &view_->open_slots() == data.open_slots.get() &&
+      &view_->copies() == data.copies.get() && view_->record() == record_.get() &&
       view_->awaits_copy() == awaits_copy;
   if (current) return view_;
-  lease_ = serving.lease().get();
+  lease_ = serving_.lease().get();
   view_ = table_.BuildView(
-      ++version_, {serving.state(), serving.reason(), shard_.data_guard.active(),
-                   options_.allow_reads_when_down, serving.lease(), shard_.slot_marks.open(),
-                   shard_.copy_sets.copies(), record_, serving.grant_lease(), awaits_copy});
+      ++version_, {serving_.state(), serving_.reason(), data.missing,
+                   options_.allow_reads_when_down, serving_.lease(), data.open_slots, data.copies,
+                   record_, serving_.grant_lease(), awaits_copy});
   return view_;
 }
 

@@ -8,18 +8,21 @@
 #include <optional>
 #include <utility>
 
-#include "bare_node/own_shard.h"
 #include "clusterkit/cluster_view.h"
 #include "membership/current_epoch.h"
 #include "membership/node_table.h"
+#include "membership/serving.h"
 
 namespace clusterkit {
 
+class Job;
+
 class Topology {
  public:
-  // `options` and `shard` must outlive this object.
-  Topology(KnownNode self, const Options& options, const OwnShard& shard)
-      : options_(options), shard_(shard), table_(std::move(self)) {}
+  // The references must outlive this object.
+  Topology(KnownNode self, const Options& options, const Serving& serving,
+           const std::unique_ptr<Job>& job)
+      : options_(options), serving_(serving), job_(job), table_(std::move(self)) {}
 
   NodeTable& table() { return table_; }
   const NodeTable& table() const { return table_; }
@@ -44,7 +47,8 @@ class Topology {
 
  private:
   const Options& options_;
-  const OwnShard& shard_;
+  const Serving& serving_;
+  const std::unique_ptr<Job>& job_;
   NodeTable table_;
   CurrentEpoch epoch_;
   std::shared_ptr<const RecordStatus> record_;

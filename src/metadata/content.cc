@@ -19,22 +19,24 @@ bool Ascends(const Items& items, KeyOf key_of = {}) {
 }
 
 bool IsSound(const ShardDescriptor& shard, const Content& content) {
-  const Member* primary = content.Find(shard.primary);
-  const Member* successor = content.Find(shard.successor);
-  const bool has_successor = successor != nullptr && successor->shard == shard.id;
-  return primary != nullptr && primary->shard == shard.id && !primary->leaving &&
-         (shard.successor.IsZero() || has_successor) && metadata::IsSound(shard.in_sync) &&
+  const Replica* hosted = shard.hosted ? content.hosted.Find(shard.primary_id()) : nullptr;
+  return content.Has(shard.primary_id()) && (hosted == nullptr || !hosted->leaving) &&
+         (shard.successor.IsZero() || content.Has({shard.successor, shard.id})) &&
+         metadata::IsSound(shard.in_sync) &&
          std::max({shard.term, shard.config_epoch, shard.in_sync.term}) <= content.epoch &&
          shard.exports.size() <= kMaxExports;
 }
 
-bool IsSound(const Member& member, bool hosted, const Content& content) {
+bool IsSound(const Member& member, const Content& content) {
   const ShardDescriptor* shard = content.Find(member.shard);
-  if (shard == nullptr || content.IsHosted(shard->primary) != hosted) return false;
-  if (!hosted) return !content.IsHosted(member.id.node);
-  const Member* node = content.members.Find(NodeOf(member));
-  return node != nullptr && node->id.storage_id == member.id.storage_id &&
-         content.members.Find(member.id.node) == nullptr;
+  return shard != nullptr && !shard->hosted;
+}
+
+bool IsSound(const Replica& replica, const Content& content) {
+  const ShardDescriptor* shard = content.Find(replica.id.shard);
+  const Member* node = content.Find(replica.id.node);
+  return shard != nullptr && shard->hosted && node != nullptr &&
+         node->id.storage_id == replica.storage_id;
 }
 
 // All but the members and the shards.
@@ -61,25 +63,22 @@ bool HeadIsSound(const Version& version) {
 
 }  // namespace
 
-NodeId ReplicaAt(const NodeId& node, const ShardId& shard) {
-  NodeId id;
-  std::ranges::transform(node.bytes, shard.bytes, id.bytes.begin(), std::bit_xor<uint8_t>());
-  return id;
-}
-
 std::optional<absl::Duration> Content::SlownessOf(const NodeId& node) const {
   const auto found = std::ranges::lower_bound(slow, node, {}, &SlowNode::node);
   return found != slow.end() && found->node == node ? found->wait : std::nullopt;
 }
 
-bool Content::IsHosted(const NodeId& id) const { return hosted.Find(id) != nullptr; }
+bool Content::Has(const ReplicaId& id) const {
+  const Member* member = members.Find(id.node);
+  return (member != nullptr && member->shard == id.shard) || hosted.Find(id) != nullptr;
+}
 
-std::vector<NodeId> Content::HostedBy(const NodeId& node) const {
-  std::vector<NodeId> replicas;
-  for (const Member& replica : hosted) {
-    if (NodeOf(replica) == node) replicas.push_back(replica.id.node);
+std::vector<ShardId> Content::HostedBy(const NodeId& node) const {
+  std::vector<ShardId> ids;
+  for (const Replica& replica : hosted) {
+    if (replica.id.node == node) ids.push_back(replica.id.shard);
   }
-  return replicas;
+  return ids;
 }
 
 std::vector<NodeId> Content::RingAround(const NodeId& member) const {
@@ -88,14 +87,9 @@ std::vector<NodeId> Content::RingAround(const NodeId& member) const {
   return {members.At((place + count - 1) % count).id.node, members.At((place + 1) % count).id.node};
 }
 
-const Member* Content::Find(const NodeId& id) const {
-  const Member* member = members.Find(id);
-  return member != nullptr ? member : hosted.Find(id);
-}
-Member* Content::Find(const NodeId& id) {
-  Member* member = members.Find(id);
-  return member != nullptr ? member : hosted.Find(id);
-}
+const Member* Content::Find(const NodeId& id) const { return members.Find(id); }
+Member* Content::Find(const NodeId& id) { return members.Find(id); }
+
 const ShardDescriptor* Content::Find(const ShardId& shard) const { return shards.Find(shard); }
 ShardDescriptor* Content::Find(const ShardId& shard) { return shards.Find(shard); }
 
@@ -148,11 +142,9 @@ bool IsSound(const Version& version) {
     if (!IsSound(shard, content) || shard.slots.Intersects(owned)) return false;
     shard.slots.AddTo(owned);
   }
-  const auto all_sound = [&](const SharedList<Member>& members, bool hosted) {
-    return std::ranges::all_of(
-        members, [&](const Member& member) { return IsSound(member, hosted, content); });
-  };
-  return all_sound(content.members, false) && all_sound(content.hosted, true);
+  const auto is_sound = [&](const auto& entry) { return IsSound(entry, content); };
+  return std::ranges::all_of(content.members, is_sound) &&
+         std::ranges::all_of(content.hosted, is_sound);
 }
 
 bool IsSound(const Version& version, const Content& made_from, const ShardIndex* index) {
@@ -170,41 +162,35 @@ bool IsSound(const Version& version, const Content& made_from, const ShardIndex*
           was->slots.AddTo(freed);
           return shards_gone.push_back(was->id);
         }
-        local = local && (was == nullptr || made_from.IsHosted(was->primary) ==
-                                                content.IsHosted(descriptor->primary));
+        local = local && (was == nullptr || was->hosted == descriptor->hosted);
         if (!local) return;
         sound = sound && IsSound(*descriptor, content) && !descriptor->slots.Intersects(taken);
         descriptor->slots.AddTo(taken);
         if (was != nullptr) was->slots.AddTo(freed);
       });
-  const auto check = [&](const Member* was, const Member* member, bool hosted) {
+  const auto check = [&](const auto* entry) {
+    sound = sound && (!local || entry == nullptr || IsSound(*entry, content));
+  };
+  content.members.ForEachChange(made_from.members, [&](const Member* was, const Member* member) {
     // Replicas rest on the member id of their node.
     const bool id_gone = was != nullptr && (member == nullptr || was->id != member->id);
-    const bool may_host = id_gone && !hosted && !content.hosted.empty();
-    const bool changes_list = id_gone && member == nullptr && content.Find(was->id.node) != nullptr;
-    local = local && !changes_list && (!may_host || index != nullptr);
-    if (!local) return;
-    const ShardDescriptor* left = was == nullptr ? nullptr : content.Find(was->shard);
-    sound = sound && (member == nullptr || IsSound(*member, hosted, content)) &&
-            (left == nullptr || IsSound(*left, content));
-    if (!may_host) return;
-    for (const ShardId& shard : index->HostedBy(was->id.node)) {
-      const Member* replica = content.hosted.Find(ReplicaAt(was->id.node, shard));
-      sound = sound && (replica == nullptr || IsSound(*replica, /*hosted=*/true, content));
-    }
-  };
-  content.members.ForEachChange(
-      made_from.members, [&](const Member* was, const Member* is) { check(was, is, false); });
-  content.hosted.ForEachChange(made_from.hosted,
-                               [&](const Member* was, const Member* is) { check(was, is, true); });
+    const bool may_host = id_gone && !content.hosted.empty();
+    local = local && (!may_host || index != nullptr);
+    check(member);
+    if (was != nullptr) check(content.Find(was->shard));
+    if (!local || !may_host) return;
+    for (const ShardId& shard : index->HostedBy(was->id.node))
+      check(content.hosted.Find(ReplicaId{was->id.node, shard}));
+  });
+  content.hosted.ForEachChange(made_from.hosted, [&](const Replica* was, const Replica* replica) {
+    check(replica);
+    if (was != nullptr) check(content.Find(was->id.shard));
+  });
   taken.Remove(freed);
   if (!local || (index == nullptr && (!shards_gone.empty() || !taken.Empty())))
     return IsSound(version);
   for (const ShardId& shard : shards_gone) {
-    for (const NodeId& node : index->NodesOf(shard)) {
-      for (const Member* member : {content.Find(node), content.Find(ReplicaAt(node, shard))})
-        sound = sound && (member == nullptr || member->shard != shard);
-    }
+    for (const NodeId& node : index->NodesOf(shard)) sound = sound && !content.Has({node, shard});
   }
   return sound && (taken.Empty() || !taken.Intersects(index->owned()));
 }

@@ -8,7 +8,9 @@
 #include <cstdint>
 #include <memory>
 #include <optional>
+#include <span>
 #include <string>
+#include <tuple>
 #include <vector>
 
 #include "absl/time/time.h"
@@ -31,8 +33,6 @@ inline constexpr size_t kMaxExports = 64;    // Targets of one shard.
 inline constexpr uint64_t kInitialStorageId = 1;
 // Puts new epochs above those that nodes out of reach may have given out unseen.
 inline constexpr uint64_t kEpochGap = uint64_t{1} << 20;
-// See Service::kInitialData.
-inline constexpr char kInitialDataKey[] = "initial-data";
 
 struct Member {
   MemberId id;  // Storage id zero: the node was away at the switch.
@@ -41,18 +41,32 @@ struct Member {
   bool witness = false;
   uint64_t last_command = 0;  // The id of the last command that was carried out or refused.
   std::string refusal = {};   // Of that command.
-  // Of a hosted replica: it is to go, and no in-sync set has named it yet.
-  bool leaving = false, filling = false;
   std::optional<ConfigAnswer> config_answer = {};  // In a group.
-  std::optional<NodeId> unused = {};               // Keeps a place in the stored format.
   friend bool operator==(const Member&, const Member&) = default;
 };
 inline const NodeId& ListKey(const Member& member) { return member.id.node; }
 
-// The id of the replica of a shard that a node hosts, and the way back. See
-// metadata/hosting.h.
-NodeId ReplicaAt(const NodeId& node, const ShardId& shard);
-inline NodeId NodeOf(const Member& replica) { return ReplicaAt(replica.id.node, replica.shard); }
+// Names one copy of one shard. Within a shard, such as in its in-sync set, the node alone does.
+struct ReplicaId {
+  NodeId node;
+  ShardId shard;
+
+  const ShardId& leading() const { return shard; }  // See SharedList.
+  friend bool operator==(const ReplicaId&, const ReplicaId&) = default;
+  friend std::strong_ordering operator<=>(const ReplicaId& a, const ReplicaId& b) {
+    return std::tie(a.shard, a.node) <=> std::tie(b.shard, b.node);
+  }
+};
+
+// A replica that the node of a service hosts. See hosting.h.
+struct Replica {
+  ReplicaId id;
+  uint64_t storage_id = 0;  // That of its node.
+  bool leaving = false;     // It is to go.
+  bool filling = false;     // No in-sync set has named it yet.
+  friend bool operator==(const Replica&, const Replica&) = default;
+};
+inline const ReplicaId& ListKey(const Replica& replica) { return replica.id; }
 
 // Slots that another shard may take without a taint, because their data goes ahead.
 struct Export {
@@ -64,7 +78,7 @@ struct Export {
 // A shard. Fields that end in `_at` are numbers of versions.
 struct ShardDescriptor {
   ShardId id;
-  NodeId primary;  // A member of this shard. All its other members are replicas.
+  NodeId primary;  // The node of the copy that leads.
   Epoch term = {}, config_epoch = {};
   SlotRuns slots = {};
   CopySet in_sync = {};
@@ -77,7 +91,7 @@ struct ShardDescriptor {
   uint64_t exports_at = 0, called_off_at = 0;
   uint64_t most_copies = 0;  // As in Content. Zero: no primary was ever elected.
   // Of a shard with hosted replicas. Zero ids mean none.
-  NodeId successor = {};  // The replica to which the primary is to hand over.
+  NodeId successor = {};  // The node to which the primary is to hand over.
   NodeId outgoing = {};   // The node whose replica the latest new one replaces.
   ShardId parent = {};    // The shard that this one was split from.
   // The last change of the slots' primary that no in-sync set stood behind. Earlier primaries do
@@ -87,6 +101,10 @@ struct ShardDescriptor {
   // The InitialData::id with which the shard was founded, whatever its nodes are started with
   // later. Zero: with none. Empty: a release before 0.4 has founded the shard.
   std::optional<uint64_t> backup = {};
+  // The shard's copies are among Content::hosted. Otherwise they are the members with this shard.
+  bool hosted = false;
+
+  ReplicaId primary_id() const { return {primary, id}; }
 
   // What an empty log of this shard has to load. Data that a recovery has given up does not return
   // from a backup, which may be years old.
@@ -143,8 +161,7 @@ struct Content {
   uint64_t removed_at = 0;  // The last removal of a member id that may hold a lease.
   // The founders that hold data, or the size of the largest in-sync set since, if that is more.
   uint64_t most_copies = 0;
-  // Each has the storage id of its node, and shares its shard only with others of these.
-  SharedList<Member> hosted;
+  SharedList<Replica> hosted;
   uint64_t copies = 0;  // That each hosted shard is to have.
 
   // Names this content, so that a later one can travel as its difference from it. Zero: no name.
@@ -170,15 +187,19 @@ struct Content {
 
   uint64_t GreatestToken() const { return token_base + epoch.value; }
   bool decides() const { return phase >= Phase::kProvisional; }
-  bool IsHosted(const NodeId& id) const;
+  // Whether the shard has a copy at the node: a hosted replica, or the member itself.
+  bool Has(const ReplicaId& id) const;
+  std::span<const Replica> ReplicasOf(const ShardId& shard) const {
+    return hosted.RunFrom(ReplicaId{{}, shard});
+  }
   // SlowNode::wait, if the node is on probation.
   std::optional<absl::Duration> SlownessOf(const NodeId& node) const;
   bool IsFar(const NodeId& node) const { return SlownessOf(node) == absl::ZeroDuration(); }
   bool IsOnProbation(const NodeId& node) const { return SlownessOf(node).has_value(); }
-  std::vector<NodeId> HostedBy(const NodeId& node) const;
+  std::vector<ShardId> HostedBy(const NodeId& node) const;
   // In a group: the members before and after this one, which watch it as replicas would.
   std::vector<NodeId> RingAround(const NodeId& member) const;
-  const Member* Find(const NodeId& id) const;  // Among `members` and `hosted`.
+  const Member* Find(const NodeId& id) const;
   Member* Find(const NodeId& id);
   const ShardDescriptor* Find(const ShardId& shard) const;
   ShardDescriptor* Find(const ShardId& shard);

@@ -19,6 +19,7 @@
 #include <vector>
 
 #include "clusterkit/placement.h"
+#include "metadata/stored_ids.h"
 
 namespace clusterkit::metadata {
 namespace {
@@ -32,6 +33,17 @@ constexpr absl::Duration kLongestLease = absl::Hours(24 * 365);
 
 template <typename T, typename Plain>
 concept Is = std::same_as<std::remove_const_t<T>, Plain>;
+
+// Fields that only keep their places. They are written empty, and dropped when they are read.
+template <typename... Fields>
+using Gap = std::tuple<Fields...>;
+
+// A Replica, in the form of a Member.
+struct StoredReplica {
+  MemberId id;
+  ShardId shard;
+  bool leaving = false, filling = false;
+};
 
 // These lists are the format. A later release may append to them, and changes nothing else.
 auto FieldsOf(Is<Epoch> auto& x) { return std::tie(x.value); }
@@ -47,8 +59,14 @@ auto FieldsOf(Is<CarryOver> auto& x) { return std::tie(x.token, x.config, x.clus
 auto FieldsOf(Is<Merge> auto& x) { return std::tie(x.count, x.cluster, x.config_dropped); }
 auto FieldsOf(Is<ConfigAnswer> auto& x) { return std::tie(x.id, x.version); }
 auto FieldsOf(Is<Member> auto& x) {
-  return std::tie(x.id, x.shard, x.bus, x.client, x.witness, x.last_command, x.refusal, x.leaving,
-                  x.filling, x.config_answer, x.unused);
+  return std::tuple_cat(
+      std::tie(x.id, x.shard, x.bus, x.client, x.witness, x.last_command, x.refusal),
+      Gap<bool, bool>(), std::tie(x.config_answer), Gap<std::optional<NodeId>>());
+}
+auto FieldsOf(Is<StoredReplica> auto& x) {
+  return std::tuple_cat(
+      std::tie(x.id, x.shard), Gap<Endpoint, Endpoint, bool, uint64_t, std::string>(),
+      std::tie(x.leaving, x.filling), Gap<std::optional<ConfigAnswer>, std::optional<NodeId>>());
 }
 auto FieldsOf(Is<Export> auto& x) { return std::tie(x.to, x.slots); }
 auto FieldsOf(Is<ShardDescriptor> auto& x) {
@@ -134,8 +152,9 @@ auto FieldsOf(Is<Report> auto& x) {
 auto FieldsOf(Is<Relayed> auto& x) { return std::tie(x.serial, x.report); }
 auto FieldsOf(Is<HeldSet> auto& x) { return std::tie(x.shard, x.set); }
 auto FieldsOf(Is<Seal> auto& x) {
-  return std::tie(x.epoch, x.config_epoch, x.admitted, x.sets, x.process, x.copy, x.must_have,
-                  x.agreed, x.former_voters);
+  return std::tuple_cat(std::tie(x.epoch, x.config_epoch, x.admitted, x.sets),
+                        Gap<uint64_t, uint64_t, std::vector<CopyId>, CopySet>(),
+                        std::tie(x.former_voters));
 }
 auto FieldsOf(Is<Seeking> auto& x) {
   return std::tie(x.proposer, x.proposer_bus, x.needs, x.copies, x.carry_over, x.stance);
@@ -236,7 +255,39 @@ class Writer {
     Put(item != nullptr);
     if (item != nullptr) Put(*item);
   }
-  void Put(const Compound auto& value) {
+  // --- What names a hosted replica: see stored_ids.h ---------------------------------------------
+  void Put(const SharedList<Replica>& replicas) {
+    std::vector<StoredReplica> stored;
+    stored.reserve(replicas.size());
+    for (const auto& [id, storage_id, leaving, filling] : replicas)
+      stored.push_back(
+          {{ToggleStoredId(id.node, id.shard), storage_id}, id.shard, leaving, filling});
+    std::ranges::sort(stored, {}, &StoredReplica::id);
+    Put(stored);
+  }
+  void Put(const ShardDescriptor& shard) {
+    if (!shard.hosted) return PutFields(shard);
+    ShardDescriptor stored = shard;
+    ToggleStoredIds(stored);
+    PutFields(stored);
+  }
+  void Put(ReplicaReport report) {
+    ToggleStoredIds(report);
+    PutFields(report);
+  }
+  void Put(MetadataCommand command) {
+    command.node = ToggleStoredId(command.node, command.shard);
+    PutFields(command);
+  }
+  void Put(Promise promise) {
+    if (promise.hosted) promise.to.node = ToggleStoredId(promise.to.node, promise.shard);
+    PutFields(promise);
+  }
+
+  void Put(const Compound auto& value) { PutFields(value); }
+
+ private:
+  void PutFields(const Compound auto& value) {
     const size_t begin = out_.size();
     out_.push_back(0);  // Most lengths take one byte.
     std::apply([&](const auto&... fields) { (this->Put(fields), ...); }, FieldsOf(value));
@@ -248,7 +299,6 @@ class Writer {
     out_.replace(begin, 1, length.out_);
   }
 
- private:
   std::string out_;
 };
 
@@ -332,16 +382,42 @@ class Reader {
     Get(*read);
     item = std::move(read);
   }
+  // --- What names a hosted replica: see stored_ids.h ---------------------------------------------
+  void Get(SharedList<Replica>& replicas) {
+    std::optional<NodeId> last;
+    for (uint64_t left = Number(kMaxHosted); left > 0 && ok_; --left) {
+      StoredReplica stored;
+      Get(stored);
+      Spend(sizeof(Replica));
+      if (std::exchange(last, stored.id.node) >= stored.id.node) return Fail();
+      replicas.Insert({{ToggleStoredId(stored.id.node, stored.shard), stored.shard},
+                       stored.id.storage_id,
+                       stored.leaving,
+                       stored.filling});
+    }
+    replicas.ShrinkToFit();
+  }
+  void Get(Content& content) {
+    GetFields(content);
+    for (ShardDescriptor& shard : content.shards) ConvertIfHosted(shard, content);
+  }
+  void Get(ReplicaReport& report) {
+    GetFields(report);
+    ToggleStoredIds(report);
+  }
+
+  void Get(Compound auto& value) { GetFields(value); }
+
+ private:
   // Missing fields keep their defaults, and further ones are skipped.
-  void Get(Compound auto& value) {
+  void GetFields(Compound auto& value) {
     const std::string_view own = Cut(Number(SIZE_MAX));
     const std::string_view after = std::exchange(rest_, own);
-    std::apply([&](auto&... fields) { ((rest_.empty() ? void() : this->Get(fields)), ...); },
+    std::apply([&](auto&&... fields) { ((rest_.empty() ? void() : this->Get(fields)), ...); },
                FieldsOf(value));
     if (ok_) rest_ = after;
   }
 
- private:
   uint64_t Number(uint64_t most) {
     uint64_t value = 0;
     for (int shift = 0; shift < 64 && !rest_.empty(); shift += 7) {
@@ -399,8 +475,7 @@ bool Fits(const VersionPtr& version, uint64_t cluster) {
 
 bool IsSound(const Seal& seal) {
   const auto sound = [](const HeldSet& held) { return metadata::IsSound(held.set); };
-  return seal.sets.size() <= kMaxMembers && seal.must_have.size() <= kMaxCopies &&
-         metadata::IsSound(seal.agreed) && std::ranges::all_of(seal.sets, sound);
+  return seal.sets.size() <= kMaxMembers && std::ranges::all_of(seal.sets, sound);
 }
 
 bool IsSound(const HostReport& hosting) {
@@ -488,7 +563,17 @@ std::optional<Saved> DecodeSaved(std::string_view bytes) {
   if (state.accepted == nullptr) state.accepted = state.committed;
   const bool sound = IsSound(*state.committed) && Fits(state.accepted, state.committed->cluster) &&
                      state.accepted->stamp >= state.committed->stamp;
-  if (!sound) saved.reset();
+  if (!sound) return std::nullopt;
+  const auto is_member = [&](const NodeId& id) {
+    return state.accepted->content->Find(id) != nullptr ||
+           state.committed->content->Find(id) != nullptr;
+  };
+  // A promise to a replica whose node has left can keep its stored id, since it only runs out.
+  for (Promise& promise : saved->promises) {
+    const NodeId host = ToggleStoredId(promise.to.node, promise.shard);
+    promise.hosted = !is_member(promise.to.node) && is_member(host);
+    if (promise.hosted) promise.to.node = host;
+  }
   return saved;
 }
 

@@ -75,12 +75,8 @@ struct HeldSet {
 // What a sealed node knows of the in-sync sets.
 struct Seal {
   Epoch epoch, config_epoch;
-  bool admitted = false;      // The node is a voter whose ledger can be trusted.
-  std::vector<HeldSet> sets;  // From its ledger.
-  // These four only keep their places in the format.
-  uint64_t process = 0, copy = 0;
-  std::vector<CopyId> must_have;
-  CopySet agreed;
+  bool admitted = false;       // The node is a voter whose ledger can be trusted.
+  std::vector<HeldSet> sets;   // From its ledger.
   uint64_t former_voters = 0;  // How many voters there were when those sets were stored.
 };
 
@@ -162,8 +158,9 @@ struct ControlMessage {
 struct Promise {
   MemberId to;
   ShardId shard;
-  uint64_t told = 0;  // Report::told of the primary.
-  Stamp stamp;        // ControlMessage::backs of the answer.
+  uint64_t told = 0;    // Report::told of the primary.
+  Stamp stamp;          // ControlMessage::backs of the answer.
+  bool hosted = false;  // The primary is a replica that the member hosts.
 };
 
 // Is kept in PersistentState::record.

@@ -2,6 +2,8 @@
 
 #include <utility>
 
+#include "metadata/stored_ids.h"
+
 namespace clusterkit::metadata {
 namespace {
 
@@ -33,7 +35,10 @@ Difference Subtract(const Version& version, const Content& base) {
   Difference difference{base.mark, version};
   auto content = std::make_shared<Content>(*version.content);
   KeepChanges(content->members, base.members, difference.members_gone);
-  KeepChanges(content->hosted, base.hosted, difference.hosted_gone);
+  std::vector<ReplicaId> evicted;
+  KeepChanges(content->hosted, base.hosted, evicted);
+  for (const auto& [node, shard] : evicted)
+    difference.hosted_gone.push_back(ToggleStoredId(node, shard));
   KeepChanges(content->shards, base.shards, difference.shards_gone);
   difference.same_departed = content->departed == base.departed;
   if (difference.same_departed) content->departed.clear();
@@ -49,7 +54,8 @@ VersionPtr Add(const Content& base, const Difference& difference, const ShardInd
   if (difference.changed.content == nullptr) return nullptr;
   auto content = std::make_shared<Content>(*difference.changed.content);
   FillUp(content->members, base.members, difference.members_gone);
-  FillUp(content->hosted, base.hosted, difference.hosted_gone);
+  FillUp(content->hosted, base.hosted, FindByStoredIds(difference.hosted_gone, base));
+  for (ShardDescriptor& shard : content->shards) ConvertIfHosted(shard, *content);
   FillUp(content->shards, base.shards, difference.shards_gone);
   if (difference.same_departed) content->departed = base.departed;
   if (difference.same_config) content->config = base.config;

@@ -17,7 +17,8 @@ namespace clusterkit::metadata {
 struct Difference {
   uint64_t base = 0;  // Content::mark of the content that it is to be applied to.
   Version changed;    // Its content has only the members and shards that are new or differ.
-  std::vector<NodeId> members_gone = {}, hosted_gone = {};
+  std::vector<NodeId> members_gone = {};
+  std::vector<NodeId> hosted_gone = {};  // By their stored ids, which only Add() can convert.
   std::vector<ShardId> shards_gone = {};
   bool same_departed = false, same_config = false;  // Then `changed` leaves them out.
 };

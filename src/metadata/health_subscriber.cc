@@ -5,6 +5,7 @@
 
 #include "membership/addresses.h"
 #include "membership/health_monitor.h"
+#include "membership/job_details.h"
 #include "membership/outbox.h"
 
 namespace clusterkit::metadata {
@@ -151,9 +152,9 @@ bool HealthSubscriber::Take(const Profile& profile) {
   node.replica_priority = static_cast<int>(profile.replica_priority);
   if (const Voting from = std::exchange(node.voting, profile.voting); from != profile.voting)
     Emit(VotingChanged{node.id, from, node.voting});
-  if (node.details != profile.details) {
-    node.SetDetails(profile.details);
-    Emit(NodeDetailsChanged{NodeDetailsChanged::Cause::kSaidSo, node.id, node.details});
+  if (node.details != profile.details && node.SetDetails(profile.details)) {
+    Emit(NodeDetailsChanged{NodeDetailsChanged::Cause::kSaidSo, node.id,
+                            ProgramsPart(node.details)});
   }
   outbox_.SaveLater();
   return true;

@@ -5,8 +5,8 @@
 #include <utility>
 #include <vector>
 
-#include "bare_node/own_shard.h"
 #include "membership/outbox.h"
+#include "membership/own_departure.h"
 
 namespace clusterkit::metadata {
 
@@ -17,12 +17,11 @@ bool HostedLeases::OnApplied() {
   bool changed = false;
   leads_.clear();
   for (const ShardId& shard : metadata_.index().HostedBy(table_.self_id())) {
-    const NodeId id = ReplicaAt(table_.self_id(), shard);
-    const ShardDescriptor& descriptor = *content.ShardOf(id);
+    const ShardDescriptor& descriptor = *content.Find(shard);
     followed[descriptor.id] = descriptor.term;
-    if (descriptor.primary != id || !metadata_.admitted()) continue;
-    const LeaseScope scope{content.Find(id)->id, descriptor.id, descriptor.fenced_at,
-                           descriptor.seized_at};
+    if (descriptor.primary != table_.self_id() || !metadata_.admitted()) continue;
+    const LeaseScope scope{content.Find(descriptor.primary)->id, descriptor.id,
+                           descriptor.fenced_at, descriptor.seized_at};
     const auto former = before.find(descriptor.id);
     if (former != before.end() && former->second.scope == scope) {
       leases_.insert(before.extract(former));
@@ -71,7 +70,7 @@ void HostedLeases::Untrack(const NodeId& voter) {
 }
 
 void HostedLeases::Advance() {
-  if (hosting_ != nullptr && hosting_->departure != OwnDeparture()) Publish();
+  if (hosting_ != nullptr && hosting_->departure != Departing()) Publish();
   if (!std::exchange(answered_, false)) return;
   const bool may_serve = metadata_.MayUseLeases() && !HostIsStalled() && !process_.gone;
   bool news = false;
@@ -103,15 +102,15 @@ bool HostedLeases::NeedAnswers() const {
   });
 }
 
-std::optional<Departure> HostedLeases::OwnDeparture() const {
-  if (!shard_.handover.goes()) return std::nullopt;
-  return shard_.handover.leaving() ? Departure::kLeave : Departure::kStop;
+std::optional<Departure> HostedLeases::Departing() const {
+  if (!departure_.goes()) return std::nullopt;
+  return departure_.leaving() ? Departure::kLeave : Departure::kStop;
 }
 
 void HostedLeases::Publish() {
   auto next = std::make_shared<Hosting>(
       Hosting{metadata_.shared_applied(), process_.incarnation, metadata_.admitted(), {}, {}});
-  next->departure = OwnDeparture();
+  next->departure = Departing();
   for (const auto& [shard, held] : leases_) next->leases[shard] = {held.lease, held.began};
   hosting_ = std::move(next);
 }

@@ -24,7 +24,7 @@ class HostedLeases : private Part {
   HostedLeases(const Parts& parts, const MetadataStore& metadata)
       : Part(parts),
         process_(parts.process),
-        shard_(parts.shard),
+        departure_(parts.departure),
         outbox_(parts.outbox),
         metadata_(metadata) {}
   ~HostedLeases() { RevokeAll(); }
@@ -54,11 +54,11 @@ class HostedLeases : private Part {
     ServeLease::Ends ends = {};
     bool began = false;
   };
-  std::optional<Departure> OwnDeparture() const;
+  std::optional<Departure> Departing() const;
   void Publish();
 
   const Process& process_;
-  const OwnShard& shard_;
+  const OwnDeparture& departure_;
   Outbox& outbox_;
   const MetadataStore& metadata_;
   absl::btree_map<ShardId, ShardLease> leases_;

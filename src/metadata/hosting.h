@@ -1,9 +1,9 @@
 // What passes between a node and the replicas that its process hosts.
 //
-// A node of a service is a member of the metadata without slots of its own. Each of its
-// replicas is a member too, with one shard, so the rules for shards, sets and leases hold for each
-// replica alone. A hosted replica has no vote, link or state file: the node's health is its health,
-// and the node's heartbeats carry its requests and its lease.
+// A node of a service is a member of the metadata, and each of its replicas has an entry in
+// Content::hosted. The rules for shards, in-sync sets and leases hold for each replica alone. A
+// hosted replica has no vote, link or state file: the node's health is its health, and the node's
+// heartbeats carry its requests and its lease.
 
 #ifndef CLUSTERKIT_METADATA_HOSTING_H_
 #define CLUSTERKIT_METADATA_HOSTING_H_

@@ -12,17 +12,20 @@
 namespace clusterkit::metadata {
 namespace {
 
-// The shard that `id` leads in that version, or null.
-const ShardDescriptor* ShardLedBy(const MemberId& id, const Version& version) {
+// The shard that the member, or its replica of `hosted`, leads in that version. Null: none.
+const ShardDescriptor* ShardLedBy(const MemberId& id, const ShardId& hosted,
+                                  const Version& version) {
   const Member* member = version.content->Find(id.node);
   if (member == nullptr || member->id != id) return nullptr;
-  const ShardDescriptor* shard = version.content->Find(member->shard);
-  return shard->primary == id.node ? shard : nullptr;
+  const ShardDescriptor* shard = version.content->Find(hosted.IsZero() ? member->shard : hosted);
+  const bool leads = shard != nullptr && shard->primary == id.node;
+  return leads && shard->hosted != hosted.IsZero() ? shard : nullptr;
 }
 
 // The node may take itself for the owner of slots that the version gives to another.
 bool IsStale(const Promise& promise, const Version& version) {
-  const ShardDescriptor* shard = ShardLedBy(promise.to, version);
+  const ShardDescriptor* shard =
+      ShardLedBy(promise.to, promise.hosted ? promise.shard : ShardId(), version);
   return shard == nullptr || shard->id != promise.shard || shard->fenced_at > promise.told;
 }
 
@@ -30,18 +33,19 @@ bool IsStale(const Promise& promise, const Version& version) {
 
 Promises::Promises(const Raft::State& state, const std::vector<Promise>& saved, Instant until,
                    Instant short_until) {
-  for (const Promise& promise : saved) held_.emplace(promise.to, Held{promise, until});
+  for (const Promise& promise : saved) held_.emplace(HolderOf(promise), Held{promise, until});
   const Content& content = *state.accepted->content;
   for (const ShardDescriptor& shard : content.shards) {
     const MemberId& id = content.Find(shard.primary)->id;
-    const Promise assumed{id, shard.id, state.committed->stamp.number, state.accepted->stamp};
+    const Promise assumed{id, shard.id, state.committed->stamp.number, state.accepted->stamp,
+                          shard.hosted};
     Held held{assumed, until};
-    if (content.short_promises && content.IsHosted(id.node)) {
+    if (content.short_promises && shard.hosted) {
       held.long_until = Instant::InfinitePast();
       held.short_until = short_until;
     }
     // A stale promise to a primary that still leads may have been renewed since.
-    held_.try_emplace(id, held).first->second.promise.stamp = assumed.stamp;
+    held_.try_emplace(HolderOf(assumed), held).first->second.promise.stamp = assumed.stamp;
   }
   for (const auto& [id, held] : held_) {
     by_shard_.emplace(held.promise.shard, id);
@@ -50,7 +54,7 @@ Promises::Promises(const Raft::State& state, const std::vector<Promise>& saved, 
 }
 
 void Promises::Hold(const Held& held) {
-  const MemberId& id = held.promise.to;
+  const Holder id = HolderOf(held.promise);
   const auto [at, added] = held_.try_emplace(id, held);
   const Held before = std::exchange(at->second, held);
   at->second.until = std::max(held.until, before.until);
@@ -65,14 +69,15 @@ void Promises::Hold(const Held& held) {
   by_told_.emplace(held.promise.told, id);
 }
 
-Grade Promises::Allows(const Report& primary, const Version& version, Instant now) {
+Grade Promises::Allows(const Report& primary, const ShardId& hosted, const Version& version,
+                       Instant now) {
   const Content& content = *version.content;
-  const ShardDescriptor* shard = ShardLedBy(primary.id, version);
+  const ShardDescriptor* shard = ShardLedBy(primary.id, hosted, version);
   if (shard == nullptr || content.phase != Content::Phase::kInForce) return Grade::kNone;
   if (primary.told < std::max({shard->fenced_at, shard->seized_at, content.voters_at}))
     return Grade::kNone;
   Grade grade = primary.confirms_reads() ? Grade::kServe : Grade::kReads;
-  absl::InlinedVector<MemberId, 4> rivals;
+  absl::InlinedVector<Holder, 4> rivals;
   // The shard of a member is never another's, and a fence keeps the slots of its former storage id
   // away.
   auto of_shard = content.group ? by_shard_.end() : by_shard_.lower_bound({shard->id, {}});
@@ -81,11 +86,11 @@ Grade Promises::Allows(const Report& primary, const Version& version, Instant no
   for (auto old = by_told_.begin(); old != by_told_.end() && old->first < shard->seized_at; ++old)
     rivals.push_back(old->second);
   CountVisits(rivals.size());
-  for (const MemberId& id : rivals) {
+  for (const Holder& id : rivals) {
     const Held& held = held_.at(id);
     const Promise& other = held.promise;
-    if (id == primary.id || now >= held.until || !IsStale(other, version)) continue;
-    awaited_[id].emplace(primary.id.node, shard->id);
+    if (id == Holder(primary.id, hosted) || now >= held.until || !IsStale(other, version)) continue;
+    awaited_[id].insert(primary.id.node);
     const bool blocked_by_in_sync_set =
         shard->elected_process != 0 && other.told >= shard->unvouched_at;
     if (blocked_by_in_sync_set && now >= std::max(held.long_until, held.short_until)) continue;
@@ -96,14 +101,16 @@ Grade Promises::Allows(const Report& primary, const Version& version, Instant no
 }
 
 Grade Promises::Back(const Report& primary, const Version& durable, const Version& accepted,
-                     Instant until, Instant now, Instant short_until) {
-  Grade grade = Allows(primary, durable, now);
-  if (accepted.stamp != durable.stamp) grade = std::min(grade, Allows(primary, accepted, now));
+                     Instant until, Instant now, Instant short_until, const ShardId& hosted) {
+  Grade grade = Allows(primary, hosted, durable, now);
+  if (accepted.stamp != durable.stamp)
+    grade = std::min(grade, Allows(primary, hosted, accepted, now));
   if (grade == Grade::kNone) return grade;
-  Held held{{primary.id, ShardLedBy(primary.id, accepted)->id, primary.told, durable.stamp},
+  Held held{{primary.id, ShardLedBy(primary.id, hosted, accepted)->id, primary.told, durable.stamp,
+             !hosted.IsZero()},
             until,
             primary.confirms_reads()};
-  if (accepted.content->IsHosted(primary.id.node)) {
+  if (held.promise.hosted) {
     held.long_until = Instant::InfinitePast();
     held.short_until = short_until;
   }
@@ -116,25 +123,25 @@ bool Promises::Drop(const Version& accepted, Instant now,
   const auto pause = [](size_t promises, absl::Duration each) {
     return promises <= kFewPromises ? absl::ZeroDuration() : each * std::min(promises, kSlice);
   };
-  absl::btree_set<MemberId> ended;
+  absl::btree_set<Holder> ended;
   const auto look = [&](const Held& held) {
-    if (now >= held.until || void_now(held.promise)) ended.insert(held.promise.to);
+    if (now >= held.until || void_now(held.promise)) ended.insert(HolderOf(held.promise));
   };
   if (now >= next_look_at_all_) {
     next_look_at_all_ = now + pause(held_.size(), absl::Milliseconds(1));
-    held_sweep_.Step(held_, [&](const MemberId&, const Held& held) { look(held); });
+    held_sweep_.Step(held_, [&](const Holder&, const Held& held) { look(held); });
   }
   if (now >= next_look_) {
-    awaited_sweep_.Step(awaited_, [&](const MemberId& id, const Waiters&) { look(held_.at(id)); });
+    awaited_sweep_.Step(awaited_, [&](const Holder& id, const Waiters&) { look(held_.at(id)); });
     // The promises to one host end together, and no timer would bring the next look.
-    if (std::ranges::any_of(ended, [this](const MemberId& id) { return awaited_.contains(id); })) {
+    if (std::ranges::any_of(ended, [this](const Holder& id) { return awaited_.contains(id); })) {
       CountVisits(awaited_.size());
       for (const auto& [id, waiters] : awaited_) look(held_.at(id));
     }
     next_look_ = now + pause(awaited_.size(), absl::Microseconds(100));
   }
   bool stale = false;
-  for (const MemberId& id : ended) {
+  for (const Holder& id : ended) {
     const Promise promise = held_.extract(id).mapped().promise;
     stale = stale || IsStale(promise, accepted);
     by_shard_.erase({promise.shard, id});
@@ -146,9 +153,9 @@ bool Promises::Drop(const Version& accepted, Instant now,
 
 bool Promises::Upholds(const Fence& fence, Instant now,
                        absl::FunctionRef<bool(const Promise&)> void_now) const {
-  auto storage_id = held_.lower_bound({fence.from, 0});
-  for (; storage_id != held_.end() && storage_id->first.node == fence.from; ++storage_id) {
-    const Held& held = storage_id->second;
+  auto at = held_.lower_bound({{fence.from, 0}, {}});
+  for (; at != held_.end() && at->second.promise.to.node == fence.from; ++at) {
+    const Held& held = at->second;
     if (held.promise.told < fence.at && now < held.until && !void_now(held.promise)) return true;
   }
   return false;
@@ -158,8 +165,8 @@ std::vector<Promise> Promises::ToSave(const Version& accepted, Instant now) cons
   const Content& content = *accepted.content;
   std::vector<Promise> promises;
   for (const auto& [id, held] : held_) {
-    const bool longer =
-        content.short_promises && now < held.long_until && content.IsHosted(id.node);
+    const bool longer = content.short_promises && now < held.long_until && held.promise.hosted &&
+                        content.Has({held.promise.to.node, held.promise.shard});
     if (longer || IsStale(held.promise, accepted)) promises.push_back(held.promise);
   }
   return promises;

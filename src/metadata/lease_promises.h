@@ -59,16 +59,18 @@ class Promises {
            Instant short_until = Instant::InfiniteFuture());
 
   // Promises `primary` to back no rival before `until`, as far as both versions allow that.
-  // A hosted primary is promised exclusion only until `short_until`.
+  // With `hosted`, the promise goes to the replica of that shard at the node of `primary`. Such a
+  // primary is promised exclusion only until `short_until`.
   Grade Back(const Report& primary, const Version& durable, const Version& accepted, Instant until,
-             Instant now, Instant short_until = Instant::InfiniteFuture());
+             Instant now, Instant short_until = Instant::InfiniteFuture(),
+             const ShardId& hosted = {});
   // Drops promises that have run out, or of which `void_now` says that no lease rests on them.
   // Returns whether one of them may have kept a successor waiting. Of more than kFewPromises it
   // looks only now and then, at a slice in turn, and more often at those that a primary waits for.
   static constexpr size_t kFewPromises = 8;
   bool Drop(const Version& accepted, Instant now, absl::FunctionRef<bool(const Promise&)> void_now);
-  // The primaries, with their shards, that have waited for a promise which was dropped since.
-  using Waiters = absl::btree_set<std::pair<NodeId, ShardId>>;
+  // The nodes of the primaries that have waited for a promise which was dropped since.
+  using Waiters = absl::btree_set<NodeId>;
   Waiters TakeReleased() { return std::exchange(released_, {}); }
   // Whether a lease that the fence's member got before the fence may still rest on this voter.
   bool Upholds(const Fence& fence, Instant now,
@@ -77,6 +79,11 @@ class Promises {
   std::vector<Promise> ToSave(const Version& accepted, Instant now) const;
 
  private:
+  // A member, with the shard of one of its replicas, or with zero for the member itself.
+  using Holder = std::pair<MemberId, ShardId>;
+  static Holder HolderOf(const Promise& promise) {
+    return {promise.to, promise.hosted ? promise.shard : ShardId()};
+  }
   struct Held {
     Promise promise;
     Instant until;
@@ -84,16 +91,16 @@ class Promises {
     // The ends of the exclusion, by the holder's last long promise and by its last short one.
     Instant long_until = until, short_until = Instant::InfinitePast();
   };
-  Grade Allows(const Report& primary, const Version& version, Instant now);
+  Grade Allows(const Report& primary, const ShardId& hosted, const Version& version, Instant now);
   void Hold(const Held& held);
 
-  absl::btree_map<MemberId, Held> held_;
+  absl::btree_map<Holder, Held> held_;
   // A rival has the same shard, or has been told of too old a version.
-  absl::btree_set<std::pair<ShardId, MemberId>> by_shard_;
-  absl::btree_set<std::pair<uint64_t, MemberId>> by_told_;
-  absl::btree_map<MemberId, Waiters> awaited_;
+  absl::btree_set<std::pair<ShardId, Holder>> by_shard_;
+  absl::btree_set<std::pair<uint64_t, Holder>> by_told_;
+  absl::btree_map<Holder, Waiters> awaited_;
   Waiters released_;
-  Sweep<MemberId> held_sweep_, awaited_sweep_;
+  Sweep<Holder> held_sweep_, awaited_sweep_;
   Instant next_look_ = Instant::InfinitePast(), next_look_at_all_ = Instant::InfinitePast();
 };
 

@@ -4,7 +4,6 @@
 #include <optional>
 #include <utility>
 
-#include "bare_node/own_shard.h"
 #include "clusterkit/failure_detector.h"
 #include "membership/heartbeats.h"
 #include "membership/outbox.h"
@@ -13,7 +12,6 @@ namespace clusterkit::metadata {
 
 Leases::Leases(const Parts& parts, MetadataStore& metadata, const Saved& saved, bool loaded)
     : Part(parts),
-      shard_(parts.shard),
       detector_(parts.detector),
       outbox_(parts.outbox),
       heartbeats_(parts.heartbeats),
@@ -47,7 +45,7 @@ void Leases::OnApplied() {
     heartbeats_.AnnounceToVoters();
   if ((other_leads || other_voters) && !hosted_.leads().empty()) heartbeats_.AnnounceToVoters();
   if (std::exchange(scope_, scope) != scope) {
-    shard_.serving.Revoke();
+    serving_.Revoke();
     backing_.RaiseFloor(metadata_.applied().stamp);
   } else if (!other_voters) {
     return;
@@ -67,12 +65,12 @@ bool Leases::MayBack() const {
          raft_driver.raft().durable().accepted->HasVoter(metadata_.id());
 }
 
-Grade Leases::PromiseTo(const Report& primary) {
+Grade Leases::PromiseTo(const Report& primary, const ShardId& hosted) {
   const RaftDriver& raft_driver = metadata_.raft_driver();
   longest_ = std::max(longest_, options_.ServeLease());
   return promises_.Back(primary, *raft_driver.raft().durable().accepted,
                         *raft_driver.state().accepted, now_ + SurelyOver(options_.ServeLease()),
-                        now_, now_ + SurelyOver(ExclusivePart(options_.ServeLease())));
+                        now_, now_ + SurelyOver(ExclusivePart(options_.ServeLease())), hosted);
 }
 
 void Leases::Back(const Report& peer, ControlMessage& answer) {
@@ -93,12 +91,8 @@ void Leases::BackOwnShard(const Report& peer, ControlMessage& answer) {
 void Leases::BackHosted(const Report& peer, ControlMessage& answer) {
   if (peer.leads.empty()) return;
   answer.backed_by = metadata_.raft_driver().raft().durable().accepted->stamp;
-  Report primary;
-  primary.told = peer.told;
-  primary.read_mode = peer.read_mode;
   for (const Lead& lead : peer.leads) {
-    primary.id = {ReplicaAt(peer.id.node, lead.shard), peer.id.storage_id};
-    const Grade grade = PromiseTo(primary);
+    const Grade grade = PromiseTo(peer, lead.shard);
     if (grade == Grade::kNone) continue;
     (grade == Grade::kSafe ? answer.backed_safe : answer.backed).push_back(lead.shard);
   }
@@ -127,7 +121,7 @@ void Leases::FollowReadMode() {
   if (options_.confirms_reads == (read_mode_ % 2 == 1)) return;
   ++read_mode_;
   backing_.EndReads();
-  shard_.serving.lease()->EndReads();
+  serving_.lease()->EndReads();
   hosted_.EndReads();
   own_answer_due_ = true;
   if (scope_ || !hosted_.leads().empty()) heartbeats_.AnnounceToVoters();
@@ -139,29 +133,26 @@ void Leases::HeedClosedLinks() {
   const auto has_closed = [this](const MemberId& voter) { return detector_.HasClosed(voter.node); };
   if (!metadata_.applied().voters.IsQuorum(has_closed)) return;
   backing_.EndExclusion();
-  shard_.serving.lease()->EndExclusion();
-  if (options_.group) shard_.serving.grant_lease()->EndExclusion();
+  serving_.lease()->EndExclusion();
+  if (options_.group) serving_.grant_lease()->EndExclusion();
   hosted_.EndExclusion();
 }
 
 // Whether no lease rests on the promise any more.
 bool Leases::IsVoid(const Promise& promise) const {
-  // A hosted replica may have left the metadata since, so its node is found by the ids alone.
-  const NodeId node = ReplicaAt(promise.to.node, promise.shard);
-  const bool hosted = table_.Find(promise.to.node) == nullptr && table_.Find(node) != nullptr;
-  const MemberId holder{hosted ? node : promise.to.node, promise.to.storage_id};
+  const MemberId& holder = promise.to;
   const auto floor_of = [&](const std::vector<Lead>& leads, Stamp applied) {
     const auto lead = std::ranges::lower_bound(leads, promise.shard, {}, &Lead::shard);
     return lead != leads.end() && lead->shard == promise.shard ? lead->floor : applied;
   };
   if (holder.node == table_.self_id()) {
-    const Stamp floor = hosted ? floor_of(hosted_.leads(), applied_) : backing_.floor();
+    const Stamp floor = promise.hosted ? floor_of(hosted_.leads(), applied_) : backing_.floor();
     return holder == metadata_.id() && floor > promise.stamp;
   }
   if (detector_.ProcessGone(holder.node)) return true;
   const Report* said = metadata_.ReportOf(holder.node);
   return said != nullptr && said->id == holder &&
-         (hosted ? floor_of(said->leads, said->applied) : said->floor) > promise.stamp;
+         (promise.hosted ? floor_of(said->leads, said->applied) : said->floor) > promise.stamp;
 }
 
 void Leases::DropPromises() {
@@ -172,15 +163,12 @@ void Leases::DropPromises() {
   own_answer_due_ = true;
   const Promises::Waiters released = promises_.TakeReleased();
   if (metadata_.content().sparse) {
-    for (const auto& [primary, shard] : released)
-      metadata_.raft_driver().Tell(metadata_.content().IsHosted(primary) ? ReplicaAt(primary, shard)
-                                                                         : primary);
+    for (const NodeId& primary : released) metadata_.raft_driver().Tell(primary);
     return;
   }
   for (const NodeView* owner : View().slot_owners()) metadata_.raft_driver().Tell(owner->id);
   for (const ShardDescriptor& descriptor : metadata_.content().shards) {
-    if (metadata_.content().IsHosted(descriptor.primary))
-      metadata_.raft_driver().Tell(ReplicaAt(descriptor.primary, descriptor.id));
+    if (descriptor.hosted) metadata_.raft_driver().Tell(descriptor.primary);
   }
 }
 
@@ -223,8 +211,7 @@ void Leases::Advance() {
   ends_ = leads ? backing_.Ends(metadata_.applied().voters) : ServeLease::Ends();
   hosted_.Advance();
   if (covered_ == voters_at_ || !hosted_.RestOnPresentVoters()) return;
-  const Serving& serving = shard_.serving;
-  if (IsWithin(options_.group ? *serving.grant_lease() : *serving.lease(), ends_, now_))
+  if (IsWithin(options_.group ? *serving_.grant_lease() : *serving_.lease(), ends_, now_))
     covered_ = voters_at_;
 }
 

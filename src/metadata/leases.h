@@ -48,7 +48,7 @@ class Leases : private Part {
   void DropPromises();
   bool IsVoid(const Promise& promise) const;
   bool MayBack() const;
-  Grade PromiseTo(const Report& primary);
+  Grade PromiseTo(const Report& primary, const ShardId& hosted = {});
   void BackOwnShard(const Report& peer, ControlMessage& answer);
   void BackHosted(const Report& peer, ControlMessage& answer);
   void Take(const MemberId& voter, const ControlMessage& answer, Instant sent,
@@ -57,7 +57,6 @@ class Leases : private Part {
   void HeedClosedLinks();
   void ExpireFences();
 
-  OwnShard& shard_;
   FailureDetector& detector_;
   Outbox& outbox_;
   Heartbeats& heartbeats_;

@@ -5,9 +5,9 @@
 #include <optional>
 #include <utility>
 
-#include "bare_node/own_shard.h"
 #include "membership/connections.h"
 #include "membership/heartbeats.h"
+#include "membership/job.h"
 #include "membership/outbox.h"
 #include "membership/peers.h"
 #include "metadata/pace.h"
@@ -41,8 +41,8 @@ std::vector<NodeId> Neighbours::OnApplied() {
   content.members.ForEachChange(before->members, [&](const Member* was, const Member* is) {
     concerned.push_back(ListKey(is != nullptr ? *is : *was));
   });
-  content.hosted.ForEachChange(before->hosted, [&](const Member* was, const Member* is) {
-    concerned.push_back(NodeOf(is != nullptr ? *is : *was));
+  content.hosted.ForEachChange(before->hosted, [&](const Replica* was, const Replica* is) {
+    concerned.push_back((is != nullptr ? is : was)->id.node);
   });
   content.shards.ForEachChange(before->shards,
                                [&](const ShardDescriptor* was, const ShardDescriptor* is) {
@@ -86,7 +86,7 @@ void Neighbours::Choose() {
   // A node that is no member goes on following its shard.
   for (const NodeId& id : metadata_.index().NodesOf(self().shard)) needed_.insert(id);
   if (self().primary) needed_.insert(*self().primary);
-  const OpenSlots& open = *parts_.shard.slot_marks.open();
+  const OpenSlots& open = *job_->data().open_slots;
   // A reshard comes back to its peers, so their links outlast the marks.
   for (const auto& [slot, mark] : open.marks()) Keep(mark.peer);
   if (open.plan()) Keep(open.plan()->target);
@@ -158,7 +158,7 @@ void Neighbours::OnCron() {
 std::vector<NodeId> Neighbours::Advance() {
   const Version* shown = metadata_.shown();
   const std::tuple by(metadata_.raft_driver().state().accepted->stamp,
-                      shown != nullptr ? shown->stamp : Stamp(), parts_.shard.slot_marks.version(),
+                      shown != nullptr ? shown->stamp : Stamp(), job_->data().open_slots,
                       self().details_digest);
   if (std::exchange(chosen_by_, by) != by || must_choose_) Choose();
   if (!std::exchange(must_relink_, false)) return {};

@@ -67,7 +67,7 @@ class Neighbours : private Part {
   Instant all_since_ = now_;
   Instant surveys_until_ = Instant::InfinitePast();
   // What Choose() went by: the accepted and the shown version, the marks, and the own details.
-  std::tuple<Stamp, Stamp, uint64_t, uint64_t> chosen_by_;
+  std::tuple<Stamp, Stamp, std::shared_ptr<const OpenSlots>, uint64_t> chosen_by_;
   bool must_choose_ = false, must_relink_ = true;
   bool searches_ = false;
   Instant next_search_ = now_ + options_.RoundLength();

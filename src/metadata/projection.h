@@ -1,4 +1,4 @@
-// Projection makes the node table, and this node's role, follow the applied metadata.
+// Projection makes the node table follow the applied metadata.
 
 #ifndef CLUSTERKIT_METADATA_PROJECTION_H_
 #define CLUSTERKIT_METADATA_PROJECTION_H_
@@ -9,6 +9,7 @@
 #include <vector>
 
 #include "membership/part.h"
+#include "metadata/participant.h"
 #include "metadata/store.h"
 
 namespace clusterkit::metadata {
@@ -18,21 +19,9 @@ class Projection : private Part {
   // `index` follows the applied version.
   Projection(const Parts& parts, MetadataStore& metadata);
 
-  struct Outcome {
-    bool elected = false;  // This process has won an election.
-    // The node that has taken the last slot of this node's shard.
-    std::optional<NodeId> successor;
-  };
-  // What this node has asked for, as the cause of the events that follow.
-  struct Asked {
-    bool new_history;         // A rise of this primary's config epoch begins a new history.
-    RoleChanged::Cause move;  // Of a change of shard.
-  };
-  Outcome Apply(const Asked& asked);
+  void Apply(Participant& participant);
   // The table has been changed by other means, so the next Apply() looks at all members and shards.
   void Invalidate() { invalidated_ = true; }
-  // Returns whether this member of a group has released slots since the last call.
-  bool TakeReleases();
   // Removes a node that is no member.
   void Drop(const NodeId& node, std::optional<NodeId> told_by);
 
@@ -49,28 +38,18 @@ class Projection : private Part {
   Changes FindChanges();
   void AddMembers(const Changes& changes);
   void PlacePeer(const Member& member);
-  SlotSet Unreleased(const ShardDescriptor& own) const;
-  SlotsRebound BindSlots(const Changes& changes);
-  bool PlaceSelf(const Asked& asked);
-  void Follow(const ShardDescriptor& shard, RoleChanged::Cause move);
-  bool Lead(const ShardDescriptor& shard, bool new_history);
-  void Promote(const ShardDescriptor& shard);
+  SlotsRebound BindSlots(const Changes& changes, const Participant& participant);
   void RemoveDeparted(const Changes& changes);
 
-  Process& process_;
-  OwnShard& shard_;
   Connections& connections_;
   Outbox& outbox_;
   Heartbeats& heartbeats_;
-  EffectRunner& effects_;
   Peers& peers_;
   OwnRole& role_;
-  SlotTransfers& moves_;
   SeedDialer& seeds_;
   MetadataStore& metadata_;
   bool invalidated_ = true;
-  std::pair<Revocation, std::optional<Epoch>> hidden_;  // See OwnerReport::released_slots.
-  std::shared_ptr<const Content> shown_;                // What the table shows. Null at first.
+  std::shared_ptr<const Content> shown_;  // What the table shows. Null at first.
 };
 
 }  // namespace clusterkit::metadata

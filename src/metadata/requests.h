@@ -65,6 +65,9 @@ struct MetadataCommand {
   uint64_t number = 0;  // With kFinishImport: the version that the sender had applied.
   uint64_t id = 0;
   uint64_t after = 0;  // Member::last_command, as the sender knows it.
+  // With kWaive and kSalvageSlots: the command names the replica that `node` hosts of this shard.
+  // Zero: it names the node itself.
+  ShardId shard = {};
   friend bool operator==(const MetadataCommand&, const MetadataCommand&) = default;
 };
 

@@ -9,15 +9,9 @@ void ShardIndex::Follow(std::shared_ptr<const Content> content) {
     if (was != nullptr) members_.erase({was->shard, was->id.node});
     if (is != nullptr) members_.emplace(is->shard, is->id.node);
   });
-  content->hosted.ForEachChange(content_->hosted, [this](const Member* was, const Member* is) {
-    if (was != nullptr) {
-      hosting_.erase({was->shard, NodeOf(*was)});
-      hosted_.erase({NodeOf(*was), was->shard});
-    }
-    if (is != nullptr) {
-      hosting_.emplace(is->shard, NodeOf(*is));
-      hosted_.emplace(NodeOf(*is), is->shard);
-    }
+  content->hosted.ForEachChange(content_->hosted, [this](const Replica* was, const Replica* is) {
+    if (is == nullptr) hosted_.erase({was->id.node, was->id.shard});
+    if (was == nullptr) hosted_.emplace(is->id.node, is->id.shard);
   });
   SlotSet freed, taken;
   content->shards.ForEachChange(content_->shards,
@@ -32,10 +26,10 @@ void ShardIndex::Follow(std::shared_ptr<const Content> content) {
 
 std::vector<NodeId> ShardIndex::NodesOf(const ShardId& shard) const {
   std::vector<NodeId> nodes;
-  for (const auto* index : {&members_, &hosting_}) {
-    for (auto at = index->lower_bound({shard, {}}); at != index->end() && at->first == shard; ++at)
-      nodes.push_back(at->second);
-  }
+  for (auto at = members_.lower_bound({shard, {}}); at != members_.end() && at->first == shard;
+       ++at)
+    nodes.push_back(at->second);
+  for (const Replica& replica : content_->ReplicasOf(shard)) nodes.push_back(replica.id.node);
   CountVisits(nodes.size());
   return nodes;
 }

@@ -29,7 +29,7 @@ class ShardIndex {
 
  private:
   std::shared_ptr<const Content> content_ = std::make_shared<Content>();
-  absl::btree_set<std::pair<ShardId, NodeId>> members_, hosting_;
+  absl::btree_set<std::pair<ShardId, NodeId>> members_;
   absl::btree_set<std::pair<NodeId, ShardId>> hosted_;
   SlotSet owned_;
 };

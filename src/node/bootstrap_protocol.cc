@@ -5,10 +5,10 @@
 #include <variant>
 
 #include "absl/strings/str_cat.h"
-#include "bare_node/own_role.h"
 #include "events/notice_words.h"
 #include "membership/connections.h"
 #include "membership/heartbeats.h"
+#include "membership/job.h"
 #include "membership/membership.h"
 #include "membership/peers.h"
 #include "metadata/bootstrap/arbitration.h"
@@ -159,7 +159,7 @@ void BootstrapProtocol::Decide() {
     if (phase == Content::Phase::kInForce) return;
     if (phase == Content::Phase::kAbandoned) sealing_.Decline(sealing_.ballot());
   }
-  parts_.role.AdvanceDeparture();
+  job_->AdvanceDeparture({});
   if (parts_.process.gone) return;
   if (!sealed() && parts_.seeds.has_seeds()) {
     if (parts_.arbitration.enabled()) return AskArbiter();

@@ -33,7 +33,6 @@ class BootstrapProtocol final : public Protocol, private Part {
   void OnNodeAdded(const NodeId& /*node*/) override {}
   void OnNodeRemoved(const NodeId& node) override { unjoined_.Untrack(node); }
   void OnNewRole() override {}
-  void OnReplicationReported() override {}
   bool OnSaved() override;
   void OnCron() override;
   void Decide() override;

@@ -11,13 +11,11 @@
 #include <variant>
 #include <vector>
 
+#include "absl/container/btree_map.h"
 #include "absl/functional/function_ref.h"
 #include "absl/status/status.h"
 #include "absl/status/statusor.h"
 #include "absl/strings/str_cat.h"
-#include "bare_node/gossip/switch_protocol.h"
-#include "bare_node/own_role.h"
-#include "bare_node/slot_transfers.h"
 #include "base/check.h"
 #include "base/overloaded.h"
 #include "base/status_macros.h"
@@ -25,8 +23,10 @@
 #include "clusterkit/failure_detector.h"
 #include "membership/effect_runner.h"
 #include "membership/heartbeats.h"
+#include "membership/job.h"
 #include "membership/membership.h"
 #include "membership/outbox.h"
+#include "membership/own_role.h"
 #include "membership/peers.h"
 #include "metadata/bootstrap/arbitration.h"
 #include "node/bootstrap_protocol.h"
@@ -35,7 +35,6 @@ namespace clusterkit::metadata {
 MetadataProtocol::MetadataProtocol(const Parts& parts, Entrance entrance)
     : Part(parts),
       parts_(parts),
-      shard_(parts.shard),
       ledger_(std::move(entrance.ledger)),
       metadata_(parts, entrance.saved, std::move(entrance.raft_driver),
                 entrance.from == Entrance::From::kDisk),
@@ -118,12 +117,12 @@ void MetadataProtocol::OnHeader(Link& /*link*/, const Message& message, bool cur
     health_subscriber_.OnMessage(header.sender, *control_);
     if (released && (leases_.NeedsAnswers() || leases_.HostedNeedAnswers()) && !HostIsStalled())
       parts_.heartbeats.Ping(header.sender);
-    const std::optional<ElectRequest>& request = control_->report->requests.elect;
-    if (request) candidacy_.OnSuccessorRequest(header, *request);
     // In a sparse cluster the messages of nodes that do not vote wait for the periodic tick.
     if (controller_.settling() && (!metadata_.content().sparse || View().IsVoter(header.sender)))
       controller_.Wake();
   }
+  participant_->OnHeader(header, control_ && control_->report ? &*control_->report : nullptr,
+                         current);
   if (!current) return;
   table_.facts(header.sender).claim_digest = header.claim_digest;
   if (table_.Find(header.sender)->safe_writes != header.safe_writes) {
@@ -134,12 +133,6 @@ void MetadataProtocol::OnHeader(Link& /*link*/, const Message& message, bool cur
     table_.Edit(sender.id).described = true;
     health_subscriber_.OnPlaced(sender.id);
   }
-  if (self().primary != header.sender) return;
-  shard_.copy_exit.OnPrimarySaid(header.left_out);
-  if (header.open_slots && header.role == Role::kPrimary) {
-    table_.facts(header.sender).open_slots = *header.open_slots;
-  }
-  candidacy_.OnPrimaryHeader(header);
 }
 
 void MetadataProtocol::OnPong(const Header& header, const Heartbeat& /*pong*/, Instant sent) {
@@ -152,30 +145,6 @@ void MetadataProtocol::OnPong(const Header& header, const Heartbeat& /*pong*/, I
 void MetadataProtocol::OnOtherCluster(const Link& link, const Hello& hello, bool trusted) {
   if (trusted || metadata_.content().Find(hello.sender) != nullptr)
     cluster_choice_.OnOtherCluster(*hello.seeds, link.remote_host);
-}
-
-void MetadataProtocol::OnBody(Link& link, const Message& message) {
-  const Header& header = message.header;
-  const Overloaded dispatch{
-      [&](const StandRequest& body) {
-        if (self().primary != header.sender) return;
-        if (!body.catch_up) return candidacy_.OnStandRequest(header);
-        candidacy_.OnHandover(
-            shard_.handover.Begin(header.sender, /*force=*/false, /*anyway=*/false, now_));
-      },
-      [&](const PauseRequest& body) {
-        parts_.effects.Carry(
-            shard_.handover.OnPauseRequest(header, body, parts_.role.HandoverSituation()));
-      },
-      [&](const SlotMoveStep& body) {
-        SlotMarks::Reply reply = shard_.slot_marks.OnStep(header.sender, body, table_);
-        parts_.effects.Carry(reply);
-        if (!reply.due.Empty()) commands_.FinishImport(reply.due).IgnoreError();
-        parts_.outbox.Send(link, std::move(reply.answer));
-      },
-      [&](const SlotMoveAnswer& body) { parts_.moves.OnAnswer(header, body); },
-      [](const auto& /*of_release_0_1*/) {}};
-  std::visit(dispatch, message.body);
 }
 
 // --- What happens here ---------------------------------------------------------------------------
@@ -197,6 +166,11 @@ void MetadataProtocol::OnNodeRemoved(const NodeId& node) {
   relay_.Untrack(node);
 }
 
+void MetadataProtocol::OnNewJob() {
+  participant_ = job_->Participate({metadata_, commands_, absences_});
+  new_job_ = true;
+}
+
 bool MetadataProtocol::OnSaved() {
   metadata_.raft_driver().OnSaved();
   leases_.Wake();
@@ -208,7 +182,7 @@ void MetadataProtocol::OnCron() {
   metadata_.raft_driver().Wake();
   controller_.Wake();
   leases_.Wake();
-  commands_.OnCron();
+  participant_->OnCron();
   neighbours_.OnCron();
   health_subscriber_.OnCron();
   cluster_choice_.OnCron();
@@ -250,17 +224,16 @@ void MetadataProtocol::Decide() {
     metadata_.raft_driver().raft().StepDown(now_);
     metadata_.raft_driver().Wake();
   }
-  const bool released = projection_.TakeReleases();
-  const bool unhides = commands_.EndHiding() || released;
-  if (unhides) projection_.Invalidate();
-  if (metadata_.Advance() || unhides) Apply();
+  const bool other_slots = participant_->TakeSlotChanges();
+  const bool outdated = std::exchange(new_job_, false) || other_slots;
+  if (outdated) projection_.Invalidate();
+  if (metadata_.Advance() || outdated) Apply();
   Relink();
   health_subscriber_.Advance();
   leases_.Advance();
   cluster_choice_.Advance();
-  Requests requests;
-  DecideOwnPart(requests);
-  UpdateReport(std::move(requests));
+  AdvanceDeparture();
+  UpdateReport(participant_->Decide());
   controller_.Advance(report_);
   metadata_.raft_driver().Advance();
   PublishStatus();
@@ -275,7 +248,7 @@ void MetadataProtocol::PublishStatus() {
   const bool subscribes =
       metadata_.content().sparse && !neighbours_.votes() && metadata_.admitted();
   if (controller && subscribes && !health_subscriber_.InformedBy(*controller)) controller.reset();
-  status_.Publish(controller, exports_.exporting(), leases_.hosted().hosting(),
+  status_.Publish(controller, participant_->exporting(), leases_.hosted().hosting(),
                   cluster_choice_.other_cluster());
 }
 
@@ -301,43 +274,19 @@ void MetadataProtocol::Apply() {
   if (metadata_.raft_driver().raft().role() == Raft::Role::kController) {
     for (const NodeId& node : concerned) metadata_.raft_driver().Tell(node);
   }
-  const Projection::Outcome outcome =
-      projection_.Apply({candidacy_.begins_history(), commands_.move_cause()});
-  if (outcome.elected) candidacy_.OnWon();
-  if (outcome.successor) commands_.OnLastSlotTaken(*outcome.successor);
+  projection_.Apply(*participant_);
   controller_.OnApplied();
   relay_.OnApplied();
   PublishStatus();
   const Departed* departed = metadata_.content().FindDeparted(table_.self_id());
   if (was_member && !metadata_.admitted()) commands_.Clear();
-  if (was_member && departed != nullptr && !departed->retired && !shard_.handover.leaving()) {
+  if (was_member && departed != nullptr && !departed->retired && !parts_.departure.leaving()) {
     Emit(ForgottenByPeer{metadata_.applied().voters.ids.front().node, options_.forget_ban});
   }
   for (const Command& command : std::exchange(deferred_, {})) {
     const absl::Status status = Execute(command);
     if (!status.ok()) telemetry_.Tell({RecordEvent::Kind::kRefused, std::string(status.message())});
   }
-}
-
-void MetadataProtocol::DecideOwnPart(Requests& requests) {
-  candidacy_.OnHandover(shard_.handover.AdvanceReplica(parts_.role.HandoverSituation()));
-  AdvanceDeparture();
-  parts_.effects.Carry(shard_.slot_marks.Advance(table_, View(), now_));
-  in_sync_.Guard(Confirmed());
-  // A slot that moved without its data would lose safe writes, and nothing would say so.
-  if (!shard_.data_guard.active()) parts_.moves.Advance(Confirmed());
-  requests.elect = candidacy_.Advance(/*own_place=*/in_sync_.Advance());
-  // A worker that stops joins no group. But if the worker's disk was restored, only its readmission
-  // lets the vote of its former storage id pass on.
-  if (!options_.group || !shard_.handover.goes() || metadata_.recovering())
-    requests.join = metadata_.RequestToJoin();
-  if (metadata_.admitted()) requests.in_sync = shard_.copy_sets.proposed();
-  exports_.Advance();
-  requests.exports = exports_.request();
-  // A slot that an operator gives away right after its export must not count as seized.
-  const std::optional<MetadataCommand> command = commands_.Advance();
-  if (!exports_.pending() || (command && command->kind != MetadataCommand::Kind::kGiveSlots))
-    requests.command = command;
 }
 
 bool MetadataProtocol::HasHostedRequest() const {
@@ -348,6 +297,10 @@ bool MetadataProtocol::HasHostedRequest() const {
 }
 
 void MetadataProtocol::UpdateReport(Requests requests) {
+  // A worker that stops joins no group. But if the worker's disk was restored, only its readmission
+  // lets the vote of its former storage id pass on.
+  if (!options_.group || !parts_.departure.goes() || metadata_.recovering())
+    requests.join = metadata_.RequestToJoin();
   const auto urgent = [](const Report& report) {
     return std::make_tuple(report.id, report.floor, report.covered, report.departs, report.leaves,
                            report.leads, report.hosting, report.unheard, report.owner,
@@ -357,13 +310,11 @@ void MetadataProtocol::UpdateReport(Requests requests) {
   leases_.Describe(report_);
   report_.id = metadata_.id();
   report_.process = parts_.process.incarnation;
-  report_.copy = shard_.copy.status().copy;
+  participant_->Describe(report_);
   report_.max_voters = static_cast<uint64_t>(options_.max_voters);
-  report_.departs = shard_.handover.goes();
-  report_.leaves = shard_.handover.leaving();
-  report_.hosting = parts_.process.host;
+  report_.departs = parts_.departure.goes();
+  report_.leaves = parts_.departure.leaving();
   report_.recovering = metadata_.recovering();
-  report_.owner = parts_.process.owner;
   report_.carry_over = metadata_.carry_over();
   report_.has_arbiter = parts_.arbitration.enabled();
   const bool steered = report_.hosting != nullptr || report_.owner != nullptr;
@@ -377,7 +328,7 @@ void MetadataProtocol::UpdateReport(Requests requests) {
 }
 
 std::unique_ptr<Protocol> MetadataProtocol::TakeSuccessor() {
-  if (reset_) return std::make_unique<SwitchProtocol>(parts_, ledger_, Saved());
+  if (reset_) return parts_.protocol_after_reset(ledger_);
   if (const std::optional<FreshStart>& start = cluster_choice_.fresh_start()) {
     StartOver(parts_, *start);
     neighbours_.End();
@@ -388,8 +339,7 @@ std::unique_ptr<Protocol> MetadataProtocol::TakeSuccessor() {
 }
 
 std::optional<ServeLease::Ends> MetadataProtocol::LeaseEnd() {
-  if (candidacy_.WithholdsLease() || exports_.calls_off() || leases_.ends().safe <= now_)
-    return std::nullopt;
+  if (participant_->standing().withholds_lease || leases_.ends().safe <= now_) return std::nullopt;
   const auto& [reads, serve, safe] = leases_.ends();
   const Instant limit = cluster_choice_.LeaseLimit();
   return ServeLease::Ends{std::min(reads, limit), std::min(serve, limit), std::min(safe, limit)};
@@ -439,7 +389,7 @@ void MetadataProtocol::Complete(Heartbeat& heartbeat, const NodeId& peer, const 
 }
 
 Protocol::Questions MetadataProtocol::WhomToHear() const {
-  Questions questions{(leases_.NeedsAnswers() && (table_.OwnsSlots() || options_.group)) ||
+  Questions questions{(leases_.NeedsAnswers() && serving_.WantsLease(*topology_.View())) ||
                       leases_.HostedNeedAnswers()};
   questions.repeats = leases_.HostedNeedAnswers();
   // The view no longer shows an outgoing voter, but a lease may need its answer.
@@ -450,9 +400,14 @@ Protocol::Questions MetadataProtocol::WhomToHear() const {
 
 // --- Questions -----------------------------------------------------------------------------------
 
+const CopySet& MetadataProtocol::AcceptedSet() const {
+  const ShardDescriptor* shard = metadata_.own_shard();
+  return shard == nullptr ? no_set_ : shard->in_sync;
+}
+
 bool MetadataProtocol::AtRest() const {
   return metadata_.raft_driver().AtRest() && metadata_.admitted() && !report_.requests.any() &&
-         candidacy_.AtRest() && controller_.AtRest() && !commands_.Awaited() &&
+         participant_->standing().at_rest && controller_.AtRest() && !commands_.Awaited() &&
          !HasHostedRequest() && !leases_.HostedNeedAnswers();
 }
 
@@ -472,14 +427,17 @@ bool MetadataProtocol::OnlyProbe() {
 }
 
 bool MetadataProtocol::AwaitsCommit() const {
-  const bool takes_over = candidacy_.takes_over() && report_.requests.elect;
-  return (commands_.Awaited() || exports_.pending() || takes_over) && status_.HasMajority();
+  const Participant::Standing standing = participant_->standing();
+  const bool takes_over = standing.takes_over && report_.requests.elect;
+  return (commands_.Awaited() || standing.awaits_exports || takes_over) && status_.HasMajority();
 }
 
 void MetadataProtocol::Save(PersistentState& state) const {
   Saved saved = metadata_.ToSave();
   leases_.Save(saved);
   state.ledger = ledger_;
+  // The next process begins as a bare node, which would take its saved slots for its own data.
+  if (!metadata_.content().hosted.empty()) state.slots = SlotMap();
   state.record = Encode(std::move(saved));
 }
 
@@ -499,20 +457,6 @@ void MetadataProtocol::CheckThoroughly(absl::FunctionRef<bool(const NodeId&)> kn
   metadata_.ForEachReport([&](const Report& report) { CLUSTERKIT_CHECK(known(report.id.node)); });
 }
 
-// A copy that is not in sync yet counts too, because this node may have the only complete copy, and
-// its disk may not come back.
-bool MetadataProtocol::HostedMayHandOver() const {
-  const Content& content = metadata_.content();
-  return std::ranges::any_of(content.hosted, [&](const Member& other) {
-    const ShardDescriptor& shard = *content.Find(other.shard);
-    const Report* report = metadata_.ReportOf(NodeOf(other));
-    return shard.primary == ReplicaAt(table_.self_id(), shard.id) && report != nullptr &&
-           !report->departs && metadata_.Reaches(report->id) && !shard.in_sync.open() &&
-           (shard.in_sync.AdmitsCopyAt(other.id.node) ||
-            (other.filling && !other.leaving && content.HasData(shard)));
-  });
-}
-
 // A newcomer that this voter has helped to admit would be left without a majority, so in a group it
 // counts before it has spoken here.
 bool MetadataProtocol::AnotherMayStay() const {
@@ -528,100 +472,72 @@ bool MetadataProtocol::AnotherMayStay() const {
   });
 }
 
-// Members that stop together need their leases, and so the voters, until all have finished their
-// work.
-bool MetadataProtocol::WaitsForReleases() const {
-  const Content& content = metadata_.content();
-  if (!content.group) return false;
-  const bool votes = metadata_.newest().HasVoter(metadata_.id());
-  return std::ranges::any_of(content.members, [&](const Member& member) {
-    if (content.Find(member.shard)->slots.Empty()) return false;
-    if (member.id == metadata_.id()) return true;
-    return votes && metadata_.Reaches(member.id) && metadata_.ReportOf(member.id.node)->departs;
-  });
+// The controller may reach a majority that this node does not, and only with this node's vote.
+bool MetadataProtocol::MayCommit() const {
+  const std::optional<NodeId> controller = metadata_.raft_driver().raft().controller();
+  const Member* other = controller ? metadata_.content().Find(*controller) : nullptr;
+  return metadata_.ReachesMajority() ||
+         (other != nullptr && other->id != metadata_.id() && metadata_.Reaches(other->id));
 }
 
-void MetadataProtocol::AdvanceDeparture() {
-  const Content& content = metadata_.content();
-  const bool member = content.Find(table_.self_id()) != nullptr;
-  const bool hosts =
-      shard_.handover.leaving() && !metadata_.index().HostedBy(table_.self_id()).empty();
-  bool held = false;
-  // The controller may reach a majority that this node does not, and only with this node's vote.
-  const auto may_commit = [this] {
-    const std::optional<NodeId> controller = metadata_.raft_driver().raft().controller();
-    const Member* other = controller ? metadata_.content().Find(*controller) : nullptr;
-    return metadata_.ReachesMajority() ||
-           (other != nullptr && other->id != metadata_.id() && metadata_.Reaches(other->id));
-  };
-  if (shard_.handover.goes() && member && may_commit()) {
+OwnDeparture::Ties MetadataProtocol::TiesOfMember() {
+  const bool leaving = parts_.departure.leaving();
+  auto [needs_membership, ties] = participant_->NeedsBeforeDeparture();
+  if (MayCommit()) {
     const bool another_stays = AnotherMayStay();
-    // The view of a member hides released slots before the controller has freed them.
-    const bool releases = content.group && !content.ShardOf(table_.self_id())->slots.Empty();
-    const bool leaves = shard_.handover.leaving() && !table_.OwnsSlots() && !releases && !hosts &&
-                        (IsPrimary() || parts_.role.MayDropCopy());
+    const bool leaves = leaving && !needs_membership;
     if (leaves && another_stays)
       commands_.Add({MetadataCommand::Kind::kForget}, CommandQueue::From::kNode).IgnoreError();
     // One of two voters, or the only one, takes the majority with it.
-    const Version& newest = *metadata_.raft_driver().state().accepted;
     const auto needs_vote = [this](const Version& version) {
       return version.HasVoter(metadata_.id()) && version.voters.votes() <= 2;
     };
-    held = another_stays &&
-           (leaves || releases || needs_vote(newest) || needs_vote(metadata_.applied()));
-    held = held || HostedMayHandOver() || WaitsForReleases();
+    const bool needed = leaves || needs_vote(*metadata_.raft_driver().state().accepted) ||
+                        needs_vote(metadata_.applied());
+    ties.held = ties.held || (another_stays && needed);
+  } else {
+    ties.held = false;  // Nothing that the node waits for could be committed.
   }
   // A voter that left all the same would count against the majority for good. The last members of a
   // group have nobody to pass their votes to, and stop as members.
-  const bool votes = (held || !content.group) && member && content.members.size() > 1 &&
-                     metadata_.newest().HasVoter(metadata_.id());
-  const bool leaving = shard_.handover.leaving();
-  parts_.role.AdvanceDeparture({held, /*copy_released=*/!member, votes, hosts});
-  if (leaving && !shard_.handover.leaving()) commands_.Withdraw(MetadataCommand::Kind::kForget);
+  const Content& content = metadata_.content();
+  if (leaving && (ties.held || !content.group) && content.members.size() > 1 &&
+      metadata_.newest().HasVoter(metadata_.id())) {
+    ties.obstacle.Update(absl::FailedPreconditionError(
+        "this node still votes: check that a majority of the other voters runs, and leave again"));
+  }
+  return ties;
+}
+
+void MetadataProtocol::AdvanceDeparture() {
+  const OwnDeparture& departure = parts_.departure;
+  const bool leaving = departure.leaving();
+  const bool tied = departure.goes() && metadata_.content().Find(table_.self_id()) != nullptr;
+  job_->AdvanceDeparture(tied ? TiesOfMember() : OwnDeparture::Ties());
+  if (leaving && !departure.leaving()) commands_.Withdraw(MetadataCommand::Kind::kForget);
 }
 
 absl::Status MetadataProtocol::Execute(const Command& command) {
-  const bool concerns_members = std::holds_alternative<command::Forget>(command) ||
-                                std::holds_alternative<command::Recover>(command);
-  if (options_.group && !concerns_members)
-    return absl::FailedPreconditionError("a group shares its slots by itself");
-  const Overloaded execute{
-      [&](const command::AddSlots& add) { return commands_.AddSlots(add.slots); },
-      [&](const command::RemoveSlots& remove) { return commands_.RemoveSlots(remove.slots); },
-      [&](const command::CompleteImport& import) { return commands_.CompleteImport(import.slots); },
-      [&](const command::FinishImport& import) { return commands_.FinishImport(import.slots); },
-      [&](const command::BindSlots& bind) { return commands_.BindSlots(bind.slots, bind.owner); },
-      [&](const command::Replicate& replicate) {
-        commands_.Replicate(replicate.primary, RoleChanged::Cause::kCommand);
-        return absl::OkStatus();
-      },
-      [&](const command::Forget& forget) { return Forget(forget.node); },
-      [&](const command::Reset& reset) { return Reset(reset.mode); },
-      [&](const command::Failover& failover) {
-        candidacy_.Failover(failover.mode, failover.primary);
-        if (candidacy_.takes_over() && !metadata_.ReachesMajority()) {
-          neighbours_.Survey();
-          telemetry_.Tell({RecordEvent::Kind::kRefused,
-                           "a takeover needs a majority of the voters: if the others are gone for "
-                           "good, overrule the data guard at this node"});
-        }
-        return absl::OkStatus();
-      },
-      [&](const command::SetConfigEpoch& set) {
-        return commands_.Add({MetadataCommand::Kind::kRaiseEpoch, {}, {}, set.epoch.value});
-      },
-      [&](const command::BumpEpoch&) {
-        return absl::AlreadyExistsError("the record gives out the epochs");
-      },
-      [&](const command::OverruleDataGuard&) { return Overrule(); },
-      [&](const command::Recover& recover) { return Recover(recover.plan); }};
-  return std::visit(execute, command);
+  if (const auto* forget = std::get_if<command::Forget>(&command)) return Forget(forget->node);
+  if (const auto* recover = std::get_if<command::Recover>(&command)) return Recover(recover->plan);
+  if (std::holds_alternative<command::OverruleDataGuard>(command) && !options_.group) {
+    if (std::optional<absl::Status> recovered = RecoverByOverrule()) return *recovered;
+  }
+  CLUSTERKIT_RETURN_IF_ERROR(participant_->Execute(command));
+  if (const auto* reset = std::get_if<command::Reset>(&command)) Reset(reset->mode);
+  if (std::holds_alternative<command::Failover>(command) && participant_->standing().takes_over &&
+      !metadata_.ReachesMajority()) {
+    neighbours_.Survey();
+    telemetry_.Tell({RecordEvent::Kind::kRefused,
+                     "a takeover needs a majority of the voters: if the others are gone for "
+                     "good, overrule the data guard at this node"});
+  }
+  return absl::OkStatus();
 }
 
 absl::Status MetadataProtocol::Forget(const NodeId& node) {
   if (node == table_.self_id()) return absl::InvalidArgumentError("cannot forget myself");
-  // A node with replicas follows a primary only as a remnant of the bootstrap, without its data.
-  if (self().primary == node && metadata_.content().hosted.empty()) {
+  if (self().primary == node) {
     return absl::FailedPreconditionError(absl::StrCat("node ", node.ToHex(), " is our primary"));
   }
   if (metadata_.content().Find(node) != nullptr) {
@@ -638,8 +554,7 @@ absl::Status MetadataProtocol::Forget(const NodeId& node) {
 }
 
 // The members find that this node has given up the metadata, and replace and retire it.
-absl::Status MetadataProtocol::Reset(ResetMode mode) {
-  candidacy_.OnHandover(shard_.handover.GiveUp());
+void MetadataProtocol::Reset(ResetMode mode) {
   topology_.ShowMetadata(nullptr);
   parts_.peers.Disconnect();
   parts_.peers.RemoveAll();
@@ -650,28 +565,23 @@ absl::Status MetadataProtocol::Reset(ResetMode mode) {
   ledger_->voter = {};
   if (mode == ResetMode::kHard) ledger_.reset();
   reset_ = true;
-  return absl::OkStatus();
 }
 
 // --- Recovery ------------------------------------------------------------------------------------
 
 // kvserver's operators recover a cluster by a takeover, or by forgetting the lost voters, which
 // they follow with an overrule.
-absl::Status MetadataProtocol::Overrule() {
-  const bool prepared = candidacy_.takes_over() || forgets_lost_;
-  // The takeover, or an overrule at another node, may have done everything already.
-  if (!prepared && !shard_.data_guard.active() && in_sync_.recorded().tainted)
-    return absl::OkStatus();
-  if (!prepared || metadata_.own_shard() == nullptr) return shard_.data_guard.Overrule();
+std::optional<absl::Status> MetadataProtocol::RecoverByOverrule() {
+  const bool takes_over = participant_->standing().takes_over;
+  if ((!takes_over && !forgets_lost_) || metadata_.own_shard() == nullptr) return std::nullopt;
   Recovery recovery = AssessLosses();
-  if (recovery.plan.lost_voters.empty()) {
-    return candidacy_.takes_over() ? absl::OkStatus() : shard_.data_guard.Overrule();
-  }
+  if (recovery.plan.lost_voters.empty())
+    return takes_over ? std::optional(absl::OkStatus()) : std::nullopt;
   CLUSTERKIT_RETURN_IF_ERROR(Survey());
   std::erase_if(recovery.commands, [](const MetadataCommand& command) {
     return command.kind != MetadataCommand::Kind::kWaive;
   });
-  if (candidacy_.takes_over())
+  if (takes_over)
     recovery.commands.push_back({MetadataCommand::Kind::kWaive, {}, table_.self_id()});
   MakeGeneration(recovery.commands);
   return absl::OkStatus();
@@ -683,36 +593,39 @@ const Report* MetadataProtocol::LastReportOf(const NodeId& node) const {
 }
 
 Recovery MetadataProtocol::AssessLosses() const {
+  const Content& content = *metadata_.newest().content;
   Survivors survivors;
-  for (const Member& member : metadata_.newest().content->members) {
+  absl::btree_map<NodeId, MemberId> survived;
+  for (const Member& member : content.members) {
     const KnownNode* node = table_.Find(member.id.node);
     if (node == nullptr) continue;
     if (node->health != Health::kOnline && (!node->far || health_subscriber_.informed())) continue;
     // A member that has not spoken yet may have everything.
-    Survivor survivor{member.id, 0, {{}, 0, /*synced=*/true}};
+    Survivor survivor{member.id, member.shard, 0, {{}, 0, /*synced=*/true}};
     if (node == &self()) {
-      survivor = {metadata_.id(), shard_.copy.status().copy, shard_.copy.progress()};
+      const ReplicationStatus& own = job_->data().replication;
+      survivor = {metadata_.id(), member.shard, own.copy, own.progress};
     } else if (const Report* report = node->far ? nullptr : metadata_.ReportOf(node->id)) {
-      survivor = {report->id, report->copy, table_.facts(node->id).progress};
+      survivor = {report->id, member.shard, report->copy, table_.facts(node->id).progress};
     }
-    survivors.emplace(node->id, survivor);
+    survivors.push_back(survivor);
+    survived.emplace(node->id, survivor.id);
   }
-  for (const Member& member : metadata_.newest().content->hosted) {
-    const auto survived = survivors.find(NodeOf(member));
-    if (survived == survivors.end()) continue;
-    const auto heard = [this](const NodeId& id) { return LastReportOf(id); };
+  const auto heard = [this](const NodeId& id) { return LastReportOf(id); };
+  for (const Replica& replica : content.hosted) {
+    const auto& [node, shard] = replica.id;
+    if (!survived.contains(node)) continue;
     // A replica that no in-sync set names may be so new that its node has never opened it. An open
     // set admits any replica, but vouches for none.
-    const CopySet& set = metadata_.newest().content->Find(member.shard)->in_sync;
-    const bool in_sync =
-        set.open() ? heard(NodeOf(member)) == nullptr : set.AdmitsCopyAt(member.id.node);
-    Survivor survivor{{member.id.node, survived->second.id.storage_id}, 0, {{}, 0, in_sync}};
-    if (const ReplicaReport* report = ReportOf(member, heard)) {
+    const CopySet& set = content.Find(shard)->in_sync;
+    const bool in_sync = set.open() ? heard(node) == nullptr : set.AdmitsCopyAt(node);
+    Survivor survivor{survived.at(node), shard, 0, {{}, 0, in_sync}};
+    if (const ReplicaReport* report = ReportOf(replica.id, heard)) {
       survivor.copy = report->copy;
       survivor.progress = {report->history, report->offset, report->synced};
       survivor.unverified = report->unverified;
     }
-    survivors.emplace(member.id.node, survivor);
+    survivors.push_back(survivor);
   }
   return metadata::PlanRecovery(metadata_.newest(), survivors);
 }
@@ -746,10 +659,10 @@ absl::Status MetadataProtocol::Survey() {
   const auto heard = [this](const NodeId& id) { return LastReportOf(id); };
   for (const auto& lost : AssessLosses().plan.shards) {
     for (const NodeId& id : metadata_.index().NodesOf(lost.id)) {
-      const Member* replica = metadata_.newest().content->hosted.Find(ReplicaAt(id, lost.id));
+      const Replica* replica = metadata_.newest().content->hosted.Find(ReplicaId{id, lost.id});
       const KnownNode* node = table_.Find(id);
       if (replica == nullptr || node == nullptr || node->health != Health::kOnline || node->far ||
-          ReportOf(*replica, heard) != nullptr)
+          ReportOf(replica->id, heard) != nullptr)
         continue;
       return absl::UnavailableError(absl::StrCat(
           "node ", clusterkit::Describe(node->client),
@@ -786,7 +699,7 @@ void MetadataProtocol::EnterGeneration(const VersionPtr& first, Entrance::From f
   leases_.Save(saved);
   saved.raft = Raft::Join(metadata_.id(), first);
   if (from == Entrance::From::kMaker) saved.raft->vote = metadata_.id();
-  shard_.serving.Revoke();
+  serving_.Revoke();
   next_generation_ = Entrance{from, std::move(saved), ledger_};
 }
 

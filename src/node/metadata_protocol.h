@@ -1,12 +1,12 @@
 // The node: where membership, metadata and the controller are wired into one state machine.
 //
-// NodeCore takes one input at a time, such as a frame, a tick or a command, and hands it to the
-// part that it is for. It then draws the consequences in a fixed order, and returns them as one
-// batch of effects. runtime/ carries that batch out, on real or simulated ports.
+// NodeCore, in core/, takes one input at a time, such as a frame, a tick or a command, and hands it
+// to the part that it is for. It then draws the consequences in a fixed order, and returns them as
+// one batch of effects. runtime/ carries that batch out, on real or simulated ports.
 //
 // MetadataProtocol is the middle step of that order in a cluster with metadata. Its Decide()
-// applies a newly committed version, renews the leases, updates this node's report, and lets the
-// controller propose the next version if this node is the controller.
+// applies a newly committed version, renews the leases, gets the report of the node's job, and lets
+// the controller propose the next version if this node is the controller.
 
 #ifndef CLUSTERKIT_NODE_METADATA_PROTOCOL_H_
 #define CLUSTERKIT_NODE_METADATA_PROTOCOL_H_
@@ -20,9 +20,6 @@
 #include "absl/functional/function_ref.h"
 #include "absl/status/status.h"
 #include "absl/status/statusor.h"
-#include "bare_node/candidacy.h"
-#include "bare_node/exports.h"
-#include "bare_node/in_sync.h"
 #include "controller/controller.h"
 #include "controller/recovery.h"
 #include "health/probing.h"
@@ -34,6 +31,7 @@
 #include "metadata/health_subscriber.h"
 #include "metadata/leases.h"
 #include "metadata/neighbours.h"
+#include "metadata/participant.h"
 #include "metadata/projection.h"
 #include "metadata/refusals.h"
 #include "metadata/relay.h"
@@ -65,15 +63,15 @@ class MetadataProtocol final : public Protocol, private Part {
   bool Hears(Link& link, const Message& message) override;
   void OnHeader(Link& link, const Message& message, bool current) override;
   void OnPong(const Header& header, const Heartbeat& pong, Instant sent) override;
-  void OnBody(Link& link, const Message& message) override;
+  void OnBody(Link& link, const Message& message) override { participant_->OnBody(link, message); }
   void OnProbe(Link& link, std::string_view bytes) override { probing_.OnProbe(link, bytes); }
   void OnOtherCluster(const Link& link, const Hello& hello, bool trusted) override;
   absl::Status Execute(const Command& command) override;
   void OnLinked(const NodeId& peer) override;
   void OnNodeAdded(const NodeId& node) override { health_subscriber_.OnPlaced(node); }
   void OnNodeRemoved(const NodeId& node) override;
-  void OnNewRole() override { candidacy_.OnNewRole(); }
-  void OnReplicationReported() override {}
+  void OnNewRole() override { participant_->OnNewRole(); }
+  void OnNewJob() override;
   bool OnSaved() override;
   void OnTwin() override { metadata_.OnTwin(); }
   void EndAuthority() override { leases_.hosted().RevokeAll(); }
@@ -97,7 +95,7 @@ class MetadataProtocol final : public Protocol, private Part {
   }
   bool ElectionIsOpen(const ShardId& /*shard*/) const override { return false; }
   bool Confirmed() override { return leases_.ends().serve > now_; }
-  const CopySet& AcceptedSet() const override { return in_sync_.recorded(); }
+  const CopySet& AcceptedSet() const override;
   bool AtRest() const override;
   bool AwaitsCommit() const override;
   absl::StatusOr<RecoveryPlan> PlanRecovery() override;
@@ -112,21 +110,20 @@ class MetadataProtocol final : public Protocol, private Part {
   void PublishStatus();
   void Relink();
   Instant NextPacedWork() const;
-  void DecideOwnPart(Requests& requests);
   bool HasHostedRequest() const;
   void UpdateReport(Requests requests);
 
   // --- What keeps this node from stopping or leaving ---------------------------------------------
-  // A primary that is hosted here has a replica that could take over.
-  bool HostedMayHandOver() const;
   bool AnotherMayStay() const;
-  bool WaitsForReleases() const;
+  bool MayCommit() const;
+  OwnDeparture::Ties TiesOfMember();
   void AdvanceDeparture();
 
   // --- The program's commands --------------------------------------------------------------------
   absl::Status Forget(const NodeId& node);
-  absl::Status Reset(ResetMode mode);
-  absl::Status Overrule();
+  void Reset(ResetMode mode);
+  // Empty: the overrule is no recovery, and concerns only the data of this node.
+  std::optional<absl::Status> RecoverByOverrule();
   const Report* LastReportOf(const NodeId& node) const;  // The node is known. May return null.
   Recovery AssessLosses() const;
   // Unavailable until this node has heard what all members hold that it can reach.
@@ -136,7 +133,6 @@ class MetadataProtocol final : public Protocol, private Part {
   void EnterGeneration(const VersionPtr& first, Entrance::From from);
 
   const Parts& parts_;
-  OwnShard& shard_;
   std::optional<VoteLedgerState> ledger_;
   Absences absences_{parts_};
   Refusals refusals_{parts_};
@@ -147,15 +143,14 @@ class MetadataProtocol final : public Protocol, private Part {
   HealthPublisher health_publisher_{parts_, metadata_};
   HealthSubscriber health_subscriber_{parts_, metadata_};
   Projection projection_{parts_, metadata_};
-  Candidacy candidacy_{parts_, metadata_};
-  InSync in_sync_{parts_, metadata_, candidacy_, absences_};
-  Exports exports_{parts_, metadata_};
   CommandQueue commands_{parts_, metadata_};
   Relay relay_{parts_, metadata_};
   Controller controller_{parts_, metadata_, absences_, relay_};
   Probing probing_{parts_, metadata_};
   ClusterChoice cluster_choice_{parts_, metadata_, leases_};
   Status status_;
+  std::unique_ptr<Participant> participant_ = job_->Participate({metadata_, commands_, absences_});
+  const CopySet no_set_{};
 
   Report report_;                          // What this node says of itself.
   std::optional<ControlMessage> control_;  // Of the message that is being handled.
@@ -163,6 +158,7 @@ class MetadataProtocol final : public Protocol, private Part {
   std::optional<Entrance> next_generation_;
   const Instant began_ = now_;
   bool reset_ = false;
+  bool new_job_ = false;
   bool forgets_lost_ = false;  // An operator has had a node forgotten, and no commit came since.
 };
 

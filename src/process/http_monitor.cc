@@ -14,7 +14,6 @@
 #include "absl/time/clock.h"
 #include "adapters/os/random_seed.h"
 #include "admin/overview/overview_json.h"
-#include "base/member_tags.h"
 #include "base/status_macros.h"
 #include "clusterkit/http/endpoint.h"
 #include "clusterkit/random.h"
@@ -56,11 +55,7 @@ class HttpMonitorImpl final : public HttpMonitor {
   }
 
   void OnEvent(const StampedEvent& event) override {
-    StampedEvent shown = event;
-    if (auto* changed = std::get_if<NodeDetailsChanged>(&shown.event))
-      std::erase_if(changed->details.metadata,
-                    [](const auto& pair) { return IsInternalTag(pair.first); });
-    events_.Add(shown, absl::ToUnixMillis(absl::Now()));
+    events_.Add(event, absl::ToUnixMillis(absl::Now()));
   }
   void OnEvent(const RecordEvent& event) override {
     events_.Add(event, absl::ToUnixMillis(absl::Now()));

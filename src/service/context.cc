@@ -16,12 +16,10 @@ std::string ServiceContext::TooManyWait() const {
                       " bytes (ServiceOptions::max_waiting, max_waiting_bytes)");
 }
 
-void ServiceContext::HearTime(const NodeId& copy, uint64_t time, Instant not_before) {
+void ServiceContext::HearTime(const NodeId& node, uint64_t time, Instant not_before) {
   if (time == 0 || !ports_.wall_clock) return;
-  // A process has one clock, however many copies it holds.
-  const ShardMembers::Replica* replica = control().assignment()->Find(copy);
-  if (replica != nullptr)
-    process_->clock.Hear(replica->process, {TimeOf(time), not_before}, OwnWallTime(), Now());
+  if (control().assignment()->Find(node) != nullptr)
+    process_->clock.Hear(node, {TimeOf(time), not_before}, OwnWallTime(), Now());
 }
 
 void ServiceContext::Say(const absl::Status& notice) {

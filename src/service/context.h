@@ -67,9 +67,9 @@ class ServiceContext {
   absl::Time WallTime(Instant now) const {
     return ports_.wall_clock ? process_->clock.Time(ports_.wall_clock(), now) : absl::UnixEpoch();
   }
-  // `copy` has told the time of its wall clock, in microseconds, which it has read no earlier than
+  // `node` has told the time of its wall clock, in microseconds, which it has read no earlier than
   // `not_before`.
-  void HearTime(const NodeId& copy, uint64_t time, Instant not_before);
+  void HearTime(const NodeId& node, uint64_t time, Instant not_before);
   // A call of the state machine may take so long without the node being replaced.
   static absl::Duration LongestCall(const Options& node) {
     return std::max(node.node_timeout, absl::Seconds(5));

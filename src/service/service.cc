@@ -17,6 +17,7 @@
 #include "base/guarded.h"
 #include "base/status_macros.h"
 #include "health/thresholds.h"
+#include "node/runtime/internals.h"
 #include "node/runtime/seed_joining.h"
 #include "service/context.h"
 #include "service/migration/former_layout.h"
@@ -80,6 +81,7 @@ class Service::Impl {
   std::optional<SeedJoining> seeded_;  // From Join() on.
   HostedShards shards_{context_, machines_};
   absl::Status fits_;  // Not OK: the cluster has a layout that this release cannot serve.
+  JobDetails announced_;
   bool left_ = false;  // This node has stopped, or has left the cluster.
 };
 
@@ -95,11 +97,9 @@ absl::Status Service::Impl::Start(Node* node, const Endpoint& listen) {
   CLUSTERKIT_RETURN_IF_ERROR(CheckHandlers(grants_.handlers()));
   if (const InitialData& data = context_.options().initial_data;
       data.id != 0 || !data.status.ok()) {
-    Options options = node->options();
     // The others must not take a node that cannot open its backup for one that has none.
-    options.details.metadata[metadata::kInitialDataKey] =
-        data.id != 0 ? absl::StrCat(data.id) : "unknown";
-    CLUSTERKIT_RETURN_IF_ERROR(node->Reconfigure(options));
+    announced_.backup = data.id;
+    CLUSTERKIT_RETURN_IF_ERROR(NodeInternals::Announce(*node, announced_));
   }
   CLUSTERKIT_ASSIGN_OR_RETURN(const std::vector<ShardId> stored,
                               Guarded([this] { return machines_.Stored(); }));
@@ -109,7 +109,7 @@ absl::Status Service::Impl::Start(Node* node, const Endpoint& listen) {
   if (ports.calls != nullptr)
     context_.process().harmful.Start(node->view()->self().id, ports.calls->Notes(), context_.Now());
   TellHarmfulCalls(*node);  // The first call may end this process, too.
-  node->ReportDataPresent(true);  // Each replica reports on its own data.
+  NodeInternals::BecomeServiceNode(*node);
   CLUSTERKIT_RETURN_IF_ERROR(shards_.Start(node, listen));
   Tick();
   return absl::OkStatus();
@@ -165,13 +165,11 @@ void Service::Impl::TellHarmfulCalls(Node& node) {
   HarmfulCalls& harmful = context_.process().harmful;
   for (const std::string& notice : harmful.TakeNotices()) context_.Say(absl::AbortedError(notice));
   const std::string& suspects = harmful.notes().suspects();
-  if (left_ || suspects.empty() != node.options().details.metadata.contains(HarmfulCalls::kTag))
-    return;
-  Options options = node.options();
-  options.details.metadata[HarmfulCalls::kTag] = suspects;
-  if (suspects.empty()) options.details.metadata.erase(HarmfulCalls::kTag);
+  if (left_ || suspects == announced_.suspected_calls) return;
+  JobDetails details = announced_;
+  details.suspected_calls = suspects;
   // Without room in its metadata, a node still counts its own deaths.
-  node.Reconfigure(options).IgnoreError();
+  if (NodeInternals::Announce(node, details).ok()) announced_ = std::move(details);
 }
 
 void Service::Impl::Tick() {
@@ -199,8 +197,6 @@ void Service::Impl::OnEvent(const Event& event) {
             (departed->kind == Departure::kLeave && departed->status.ok());
   }
   left_ = left_ || std::holds_alternative<Halted>(event);
-  if (const auto* changed = std::get_if<NodeDetailsChanged>(&event))
-    context_.process().harmful.Hear(changed->id, changed->details, context_.Now());
   if (seeded_) seeded_->OnEvent(event);
   if (left_) {
     grants_.LoseAll();

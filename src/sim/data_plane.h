@@ -22,7 +22,7 @@
 #include "clusterkit/sim/cluster.h"
 #include "clusterkit/sim/workload.h"
 #include "clusterkit/types.h"
-#include "node/node_core.h"
+#include "node/core/node_core.h"
 
 namespace clusterkit::sim {
 

@@ -1,4 +1,9 @@
-// Virtual time: a queue of events ordered by (time, sequence).
+// The simulator: a whole cluster in one thread, on virtual time.
+//
+// Nodes run their real code, but their loop, network and disk only add events to one queue, which
+// this header has. The queue is ordered by time and then by sequence, and all chance comes from one
+// seed. So an hour of faults takes seconds, and a seed repeats its run exactly. A campaign draws a
+// script of faults from each seed, and its checkers compare what happens with what is promised.
 
 #ifndef CLUSTERKIT_SRC_SIM_SCHEDULER_H_
 #define CLUSTERKIT_SRC_SIM_SCHEDULER_H_

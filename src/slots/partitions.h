@@ -6,8 +6,6 @@
 #include <algorithm>
 #include <cstdint>
 
-#include "absl/strings/numbers.h"
-#include "clusterkit/options.h"
 #include "clusterkit/slot.h"
 
 namespace clusterkit {
@@ -22,18 +20,9 @@ class Partitions {
  public:
   // Each partition has two runs of slots, and the metadata of a group has room for 8,192 runs.
   static constexpr int kMax = 4096;
-  // The key of NodeDetails::metadata under which a member tells its number, unless that is zero.
-  static constexpr char kKey[] = "clusterkit:partitions";
 
   // REQUIRES: 0 to kMax. Zero makes each slot a partition.
   explicit Partitions(int stated = 0) : count_(stated == 0 ? kSlotCount : stated) {}
-  static Partitions ToldIn(const NodeDetails& details) {
-    const auto told = details.metadata.find(kKey);
-    int number = 0;
-    const bool good = told != details.metadata.end() && absl::SimpleAtoi(told->second, &number);
-    return Partitions(good && number > 0 && number <= kMax ? number : 0);
-  }
-
   int count() const { return count_; }
   int stated() const { return count_ == kSlotCount ? 0 : count_; }
 

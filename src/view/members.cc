@@ -20,7 +20,7 @@ Endpoint CopiesEndpoint(const NodeView& node) {
 
 ShardMembers ShardMembers::Of(const ClusterView& view) {
   const auto replica_of = [](const NodeView& node) {
-    return Replica{node.id,   node.id,     node.shard,       node.role,           node.primary,
+    return Replica{node.id,   node.shard,  node.role,        node.primary,
                    node.term, node.health, node.no_failover, CopiesEndpoint(node)};
   };
   ShardMembers members;

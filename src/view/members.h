@@ -20,8 +20,7 @@ Endpoint CopiesEndpoint(const NodeView& node);
 
 struct ShardMembers {
   struct Replica {
-    NodeId id;
-    NodeId process;  // The node whose process runs the replica.
+    NodeId id;  // Of the node that is the replica, or hosts it.
     ShardId shard;
     Role role = Role::kReplica;
     std::optional<NodeId> primary;

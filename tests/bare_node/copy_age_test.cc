@@ -1,7 +1,7 @@
 // How old the copy of a replica counts, so whether it may stand for election.
 
 #include "clusterkit/replication_status.h"
-#include "node/node_core.h"
+#include "node/core/node_core.h"
 #include "support/catch.h"
 #include "support/core_with_peers.h"
 

@@ -1,6 +1,6 @@
 // What a candidate tells its voters.
 
-#include "node/node_core.h"
+#include "node/core/node_core.h"
 #include "support/catch.h"
 #include "support/core_with_peers.h"
 

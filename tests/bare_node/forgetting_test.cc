@@ -1,6 +1,6 @@
 // What one core does with nodes that are to be forgotten; docs/internals/rules.md has the rules.
 
-#include "node/node_core.h"
+#include "node/core/node_core.h"
 #include "support/catch.h"
 #include "support/core_with_peers.h"
 

@@ -26,7 +26,8 @@ std::vector<Type> Of(const std::vector<Variant>& list) {
 // Primaries 1 to 3, and 8 and 9, the replicas of 1.
 struct Fixture {
   Options options = Options::Loopback();
-  Handover handover{options};
+  OwnDeparture departure;
+  Handover handover{options, departure};
   NodeTable table;
   ReplicationStatus replication{.progress = kFullCopy};
   bool confirmed = true;
@@ -156,7 +157,7 @@ TEST_CASE("a pause that Redis asked for too early begins when the replica can be
   f.options.redis_peers = true;
   f.confirmed = false;
   f.handover.OnPauseRequest(Fixture::From(8), {}, f.Now());
-  f.handover.AdvancePrimary(f.Now(Seconds(1)), /*news=*/false);
+  f.handover.AdvancePrimary(f.Now(Seconds(1)), {});
   CHECK_FALSE(f.handover.pausing());
   f.confirmed = true;
   absl::Duration t = Seconds(1);
@@ -170,7 +171,7 @@ TEST_CASE("a pause that Redis asked for too early begins when the replica can be
     pauses = false;
   }
   SECTION("at once") {}
-  f.handover.AdvancePrimary(f.Now(t), /*news=*/false);
+  f.handover.AdvancePrimary(f.Now(t), {});
   CHECK(f.handover.pausing() == pauses);
 }
 
@@ -179,7 +180,7 @@ TEST_CASE("with redis-servers a primary that is to leave can ask nobody") {
   f.options.redis_peers = true;
   CHECK_FALSE(f.handover.CheckMayDepart(Departure::kLeave, f.Now()).ok());
   f.handover.Depart(Departure::kStop, Seconds(60), At({}));
-  const auto end = f.handover.AdvancePrimary(f.Now(), /*news=*/false);
+  const auto end = f.handover.AdvancePrimary(f.Now(), {});
   CHECK(end.effects.messages.empty());
   CHECK(end.gone == Departure::kStop);
 }
@@ -187,8 +188,9 @@ TEST_CASE("with redis-servers a primary that is to leave can ask nobody") {
 TEST_CASE("a replica does not leave the cluster with a copy that is needed") {
   Fixture f(8);
   f.handover.Depart(Departure::kLeave, Seconds(5), At({}));
-  CHECK_FALSE(f.handover.AdvancePrimary(f.Now(), false, /*copy_needed=*/true).gone);
-  const auto late = f.handover.AdvancePrimary(f.Now(Seconds(5)), false, /*copy_needed=*/true);
+  CHECK_FALSE(f.handover.AdvancePrimary(f.Now(), {.obstacle = TooFewCopiesWouldBeLeft()}).gone);
+  const auto late =
+      f.handover.AdvancePrimary(f.Now(Seconds(5)), {.obstacle = TooFewCopiesWouldBeLeft()});
   CHECK_FALSE(late.gone);
   REQUIRE(Of<Departed>(late.effects.events).size() == 1);
   CHECK_FALSE(Of<Departed>(late.effects.events)[0].status.ok());
@@ -210,10 +212,10 @@ TEST_CASE("a primary does not say that it has paused while its successor cannot 
   f.Obey(f.handover.OnPauseRequest(Fixture::From(8), {}, f.Now()));
   REQUIRE(f.handover.Paused(f.replication));
   f.copies.members = {{TestNode(1), 10}};
-  f.handover.AdvancePrimary(f.Now(), /*news=*/false);
+  f.handover.AdvancePrimary(f.Now(), {});
   CHECK_FALSE(f.handover.Paused(f.replication));
   f.copies.members = {{TestNode(1), 10}, {TestNode(8), 80}};
-  CHECK(f.handover.AdvancePrimary(f.Now(), /*news=*/false).effects.pings.size() == 1);
+  CHECK(f.handover.AdvancePrimary(f.Now(), {}).effects.pings.size() == 1);
   CHECK(f.handover.Paused(f.replication));
 }
 
@@ -234,9 +236,9 @@ TEST_CASE("a pause ends by itself, later than the replica gives up") {
   f.handover.OnPauseRequest(Fixture::From(8), {}, f.Now());
   const absl::Duration end = f.options.manual_failover_timeout * 2;
   CHECK(f.handover.NextDeadline() == At(end));
-  f.handover.AdvancePrimary(f.Now(end - Milliseconds(1)), false);
+  f.handover.AdvancePrimary(f.Now(end - Milliseconds(1)), {});
   CHECK(f.handover.pausing());
-  f.handover.AdvancePrimary(f.Now(end), false);
+  f.handover.AdvancePrimary(f.Now(end), {});
   CHECK_FALSE(f.handover.pausing());
 }
 
@@ -245,14 +247,14 @@ TEST_CASE("a primary that is to go tries its replicas in turn, the freshest firs
   f.Says(9, 101);
   f.handover.Depart(Departure::kStop, Seconds(60), At({}));
   const auto asked = [&](absl::Duration t) {
-    const auto end = f.handover.AdvancePrimary(f.Now(t), false);
+    const auto end = f.handover.AdvancePrimary(f.Now(t), {});
     REQUIRE(end.effects.messages.size() == 1);
     return end.effects.messages[0].first;
   };
   CHECK(asked({}) == TestNode(9));
-  CHECK(f.handover.AdvancePrimary(f.Now(Seconds(1)), false).effects.messages.empty());
+  CHECK(f.handover.AdvancePrimary(f.Now(Seconds(1)), {}).effects.messages.empty());
   CHECK(asked(f.options.manual_failover_timeout) == TestNode(8));
-  const auto end = f.handover.AdvancePrimary(f.Now(f.options.manual_failover_timeout * 2), false);
+  const auto end = f.handover.AdvancePrimary(f.Now(f.options.manual_failover_timeout * 2), {});
   const auto departed = Of<Departed>(end.effects.events);
   REQUIRE(departed.size() == 1);
   CHECK(std::string(departed[0].status.message()) == "no replica can take over");
@@ -265,7 +267,7 @@ TEST_CASE("a primary that is to go asks no replica that lacks safe writes") {
   f.Says(9, 101);
   f.copies.members = {{TestNode(1), 10}, {TestNode(8), 80}};
   f.handover.Depart(Departure::kStop, Seconds(60), At({}));
-  const auto end = f.handover.AdvancePrimary(f.Now(), false);
+  const auto end = f.handover.AdvancePrimary(f.Now(), {});
   REQUIRE(end.effects.messages.size() == 1);
   CHECK(end.effects.messages[0].first == TestNode(8));
 }
@@ -273,7 +275,7 @@ TEST_CASE("a primary that is to go asks no replica that lacks safe writes") {
 TEST_CASE("a node that leaves stays if nobody can take its slots") {
   Fixture f(1);
   f.handover.Depart(Departure::kLeave, Seconds(1), At({}));
-  const auto end = f.handover.AdvancePrimary(f.Now(Seconds(1)), false);
+  const auto end = f.handover.AdvancePrimary(f.Now(Seconds(1)), {});
   CHECK(Of<Departed>(end.effects.events).size() == 1);
   CHECK_FALSE(end.gone);
   f.table.Edit(TestNode(8)).no_failover = f.table.Edit(TestNode(9)).no_failover = true;
@@ -284,8 +286,8 @@ TEST_CASE("a node that leaves stays if nobody can take its slots") {
 TEST_CASE("a node without slots goes as soon as its peers know what it is") {
   Fixture f(8);
   f.handover.Depart(Departure::kStop, Seconds(10), At({}));
-  CHECK_FALSE(f.handover.AdvancePrimary(f.Now(), /*news=*/true).gone);
-  CHECK(f.handover.AdvancePrimary(f.Now(), /*news=*/false).gone == Departure::kStop);
+  CHECK_FALSE(f.handover.AdvancePrimary(f.Now(), {.held = true}).gone);
+  CHECK(f.handover.AdvancePrimary(f.Now(), {}).gone == Departure::kStop);
 }
 
 TEST_CASE("requests of a handover are repeated until they are answered") {

@@ -1,6 +1,6 @@
 // What a change of this node's own role means for what it was doing.
 
-#include "node/node_core.h"
+#include "node/core/node_core.h"
 #include "support/catch.h"
 #include "support/core_with_peers.h"
 

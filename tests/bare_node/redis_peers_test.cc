@@ -4,7 +4,7 @@
 #include <vector>
 
 #include "clusterkit/failover_coordinator.h"
-#include "node/node_core.h"
+#include "node/core/node_core.h"
 #include "support/catch.h"
 #include "support/view_builder.h"
 

@@ -1,6 +1,6 @@
 // A primary that is to be replaced by plan: for whom it pauses, and what its vote means.
 
-#include "node/node_core.h"
+#include "node/core/node_core.h"
 #include "support/catch.h"
 #include "support/core_with_peers.h"
 

@@ -46,7 +46,8 @@ TEST_CASE("the record outranks what a node that was left out of the switch may h
 
 Survivors Only(const std::vector<uint8_t>& nodes) {
   Survivors survivors;
-  for (const uint8_t n : nodes) survivors[Node(n)] = {SeatOf(n), n, {{4}, n, true}};
+  for (const uint8_t n : nodes)
+    survivors.push_back({SeatOf(n), Shard(n < 4 ? 1 : 4), n, {{4}, n, true}});
   return survivors;
 }
 

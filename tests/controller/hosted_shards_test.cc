@@ -2,13 +2,16 @@
 
 #include "controller/failover/replica_reports.h"
 
+#include <algorithm>
 #include <map>
 #include <memory>
 #include <set>
+#include <string>
 #include <vector>
 
 #include "controller/failover/leaderless_shards.h"
 #include "controller/failover/progress_watch.h"
+#include "metadata/stored_ids.h"
 #include "metadata/test_metadata.h"
 #include "support/catch.h"
 
@@ -20,21 +23,16 @@ struct Fixture {
   Fixture() {
     version = After(TwoShards(), [](Proposal& proposal) {
       proposal.Assign({{Shard(16), Slots(0, 199), {Node(1), Node(2), Node(3)}}});
-      proposal.Elect({ElectRequest::Cause::kOwnPlace, Replica(1), 1, 1, {}});
-      proposal.SetInSync(Primary(), {proposal.content().Find(Shard(16))->term, 1, Copies({1, 2})});
+      proposal.Elect(Shard(16), {ElectRequest::Cause::kOwnPlace, Node(1), 1, 1, {}});
+      proposal.SetInSync(At(1), 1, {proposal.content().Find(Shard(16))->term, 1, Copies({1, 2})});
     });
     for (uint8_t n = 1; n <= 3; ++n) Say(n, {.shard = Shard(16), .copy = n, .synced = true});
   }
-  static NodeId Replica(uint8_t node) { return ReplicaAt(Node(node), Shard(16)); }
-  static Report Primary() {
-    Report report = test::ReportOf(1);
-    report.id.node = Replica(1);
-    return report;
-  }
+  static ReplicaId At(uint8_t node) { return {Node(node), Shard(16)}; }
   static std::vector<CopyId> Copies(const std::vector<uint8_t>& nodes) {
     std::vector<CopyId> copies;
     copies.reserve(nodes.size());
-    for (const uint8_t n : nodes) copies.push_back({Replica(n), n});
+    for (const uint8_t n : nodes) copies.push_back({Node(n), n});
     return copies;
   }
   void Say(uint8_t node, const ReplicaReport& replica) {
@@ -61,34 +59,34 @@ struct Fixture {
 TEST_CASE("a copy that is known to differ succeeds its primary only if no other can") {
   Fixture f;
   f.Say(2, {.shard = Shard(16), .copy = 2, .synced = true, .offset = 9, .differs = true});
-  CHECK(f.Successor() == Fixture::Replica(2));
+  CHECK(f.Successor() == Node(2));
   f.Change([&](Proposal& proposal) {
-    proposal.SetInSync(Fixture::Primary(),
+    proposal.SetInSync(Fixture::At(1), 1,
                        {ShardOf(f.version, 16).term, 2, Fixture::Copies({1, 2, 3})});
   });
-  CHECK(f.Successor() == Fixture::Replica(3));
+  CHECK(f.Successor() == Node(3));
 }
 
 TEST_CASE("only a hosted copy of the in-sync set succeeds its primary, and the freshest first") {
   Fixture f;
   f.Say(3, {.shard = Shard(16), .copy = 3, .synced = true, .offset = 9});
-  CHECK(f.Successor() == Fixture::Replica(2));
+  CHECK(f.Successor() == Node(2));
   f.Change([&](Proposal& proposal) {
-    proposal.SetInSync(Fixture::Primary(),
+    proposal.SetInSync(Fixture::At(1), 1,
                        {ShardOf(f.version, 16).term, 2, Fixture::Copies({1, 2, 3})});
   });
-  CHECK(f.Successor() == Fixture::Replica(3));
+  CHECK(f.Successor() == Node(3));
   f.Say(2, {.shard = Shard(16), .copy = 2, .synced = true, .linked = true});
-  CHECK(f.Successor() == Fixture::Replica(2));
+  CHECK(f.Successor() == Node(2));
   f.Say(2, {.shard = Shard(16), .copy = 7, .synced = true, .linked = true});
-  CHECK(f.Successor() == Fixture::Replica(3));
+  CHECK(f.Successor() == Node(3));
 }
 
 // All three copies are in sync, and none of them makes progress as a primary.
 struct StalledShard : Fixture {
   StalledShard() {
     Change([&](Proposal& proposal) {
-      proposal.SetInSync(Primary(), {ShardOf(version, 16).term, 2, Copies({1, 2, 3})});
+      proposal.SetInSync(At(1), 1, {ShardOf(version, 16).term, 2, Copies({1, 2, 3})});
     });
     for (uint8_t n = 1; n <= 3; ++n)
       Say(n, {.shard = Shard(16), .copy = n, .synced = true, .progress_term = Epoch()});
@@ -102,7 +100,7 @@ struct StalledShard : Fixture {
       const auto elect =
           vacancies.Judge(*version.content, ShardOf(version, 16), false, heard, now).elect;
       if (!elect) continue;
-      Change([&](Proposal& proposal) { proposal.Elect(*elect); });
+      Change([&](Proposal& proposal) { proposal.Elect(Shard(16), *elect); });
       return now - began;
     }
     return most;
@@ -116,7 +114,7 @@ struct StalledShard : Fixture {
 
 TEST_CASE("a shard that no copy can serve tries each in turn, ever more slowly") {
   StalledShard f;
-  std::vector<NodeId> primaries = {Fixture::Replica(1)};
+  std::vector<NodeId> primaries = {Node(1)};
   for (const int milliseconds : {500, 1000, 2000, 4000, 8000, 15000, 15000}) {
     CHECK(f.Wait(absl::Minutes(1)) == absl::Milliseconds(milliseconds));
     primaries.push_back(ShardOf(f.version, 16).primary);
@@ -132,15 +130,15 @@ TEST_CASE("an agreeing copy at a doubtful node succeeds before a copy that diffe
   f.back_offs.Begin(Node(3), f.now);
   f.now = f.now + absl::Seconds(1);
   REQUIRE(f.Wait(absl::Minutes(1)) < absl::Minutes(1));
-  CHECK(ShardOf(f.version, 16).primary == Fixture::Replica(3));
+  CHECK(ShardOf(f.version, 16).primary == Node(3));
 }
 
 TEST_CASE("the copy that a recovery has chosen stays, and no copy without data succeeds it") {
   StalledShard f;
-  f.Change([](Proposal& proposal) { proposal.Waive(Fixture::Replica(1)); });
+  f.Change([](Proposal& proposal) { proposal.Waive(Fixture::At(1)); });
   CHECK(f.Wait(absl::Minutes(1)) == absl::Minutes(1));
   f.Say(2, {.shard = Shard(16), .copy = 2});
-  CHECK(f.Successor() == Fixture::Replica(3));
+  CHECK(f.Successor() == Node(3));
   f.Say(3, {.shard = Shard(16), .copy = 3});
   CHECK(f.Successor() == NodeId());
 }
@@ -152,11 +150,11 @@ TEST_CASE("a primary that has stepped down is tried again only after the other c
             .copy = 1,
             .synced = true,
             .gives_up = ShardOf(f.version, 16).term,
-            .successors = {Fixture::Replica(2)}});
+            .successors = {Node(2)}});
   CHECK(f.Wait(absl::Minutes(1)) == absl::ZeroDuration());
-  REQUIRE(ShardOf(f.version, 16).primary == Fixture::Replica(2));
+  REQUIRE(ShardOf(f.version, 16).primary == Node(2));
   f.Wait(absl::Minutes(1));
-  CHECK(ShardOf(f.version, 16).primary == Fixture::Replica(3));
+  CHECK(ShardOf(f.version, 16).primary == Node(3));
 }
 
 TEST_CASE("a healthy copy succeeds a stalled primary before a fresher one on probation") {
@@ -164,7 +162,7 @@ TEST_CASE("a healthy copy succeeds a stalled primary before a fresher one on pro
   f.Say(2, {.shard = Shard(16), .copy = 2, .synced = true, .offset = 9});
   f.Change([](Proposal& proposal) { proposal.Edit().slow = {{Node(2), 1, absl::Seconds(1)}}; });
   f.Wait(absl::Minutes(1));
-  CHECK(ShardOf(f.version, 16).primary == Fixture::Replica(3));
+  CHECK(ShardOf(f.version, 16).primary == Node(3));
 }
 
 TEST_CASE("a primary stays while it serves, and if its release does not tell") {
@@ -184,7 +182,7 @@ TEST_CASE("a primary has its time anew when another copy returns, and a relayed 
   const uint8_t relayed = GENERATE(2, 3);
   f.reports.at(Node(relayed)).unheard = true;
   CHECK(f.Wait(absl::Seconds(5)) == absl::Milliseconds(400));
-  CHECK(ShardOf(f.version, 16).primary == Fixture::Replica(5 - relayed));
+  CHECK(ShardOf(f.version, 16).primary == Node(5 - relayed));
 }
 
 TEST_CASE("a healthy node succeeds before one that does not reach the voters") {
@@ -194,18 +192,18 @@ TEST_CASE("a healthy node succeeds before one that does not reach the voters") {
   host->isolated = true;
   f.reports.at(Node(isolated)).hosting = host;
   f.Wait(absl::Seconds(5));
-  CHECK(ShardOf(f.version, 16).primary == Fixture::Replica(5 - isolated));
+  CHECK(ShardOf(f.version, 16).primary == Node(5 - isolated));
 }
 
 TEST_CASE("after a recovery the freshest copy succeeds, also at a suspected node") {
   StalledShard f;
-  f.Change([](Proposal& proposal) { proposal.Waive(Fixture::Replica(1)); });
+  f.Change([](Proposal& proposal) { proposal.Waive(Fixture::At(1)); });
   f.Say(1, {.shard = Shard(16), .copy = 1, .gives_up = ShardOf(f.version, 16).term});
   f.Say(2, {.shard = Shard(16), .copy = 2, .synced = true, .offset = 1});
   f.Say(3, {.shard = Shard(16), .copy = 3, .synced = true, .offset = 9});
   f.reports.at(Node(3)).unheard = true;
   f.Wait(absl::Seconds(5));
-  CHECK(ShardOf(f.version, 16).primary == Fixture::Replica(3));
+  CHECK(ShardOf(f.version, 16).primary == Node(3));
 }
 
 TEST_CASE("the successors of shards that stall together do not depend on the order of the shards") {
@@ -312,8 +310,8 @@ TEST_CASE("a note relays a limited number of reports") {
 TEST_CASE("no in-sync set names a replica that was evicted") {
   Fixture f;
   f.Change([&](Proposal& proposal) {
-    proposal.Evict(Fixture::Replica(3));
-    proposal.SetInSync(Fixture::Primary(),
+    proposal.Evict(Fixture::At(3));
+    proposal.SetInSync(Fixture::At(1), 1,
                        {ShardOf(f.version, 16).term, 2, Fixture::Copies({1, 3})});
   });
   CHECK(ShardOf(f.version, 16).in_sync.members == Fixture::Copies({1, 2}));
@@ -323,7 +321,7 @@ TEST_CASE("replicas follow their host into a new life, and out of the cluster") 
   Fixture f;
   const Epoch term = ShardOf(f.version, 16).term;
   f.Change([](Proposal& proposal) { proposal.Reassign({Node(1), 99}); });
-  CHECK(f.version.content->Find(Fixture::Replica(1))->id.storage_id == 99);
+  CHECK(f.version.content->hosted.Find(Fixture::At(1))->storage_id == 99);
   CHECK(ShardOf(f.version, 16).term > term);
   f.Change([](Proposal& proposal) {
     CHECK(proposal.HoldsData(Node(3)));
@@ -343,6 +341,68 @@ TEST_CASE("a new shard takes only the slots that its parent exports, without a t
   f.Change([](Proposal& proposal) { proposal.Claim(Shard(32), Slots(150, 199)); });
   CHECK_FALSE(f.version.content->IsSplitting(ShardOf(f.version, 32)));
   CHECK_FALSE(ShardOf(f.version, 32).in_sync.tainted);
+}
+
+// Release 0.4.0 has stored these ids, and its nodes expect them in messages.
+bool HasStoredId(const std::string& bytes, uint8_t node) {
+  const NodeId stored = Node(node ^ 16);
+  return bytes.contains(std::string(stored.bytes.begin(), stored.bytes.end()));
+}
+
+TEST_CASE("a state file names a hosted replica by its stored id, which is converted on loading") {
+  Fixture f;
+  f.Change([](Proposal& proposal) { proposal.Edit().Find(Shard(16))->successor = Node(2); });
+  Saved saved;
+  saved.raft = Raft::Join(SeatOf(1), std::make_shared<const Version>(f.version));
+  saved.promises = {{.to = SeatOf(4), .shard = Shard(16), .stamp = {}, .hosted = true},
+                    {.to = SeatOf(4), .shard = Shard(4), .stamp = {}}};
+  const std::string bytes = Encode(saved);
+  for (uint8_t n = 1; n <= 4; ++n) CHECK(HasStoredId(bytes, n));
+  const Saved loaded = DecodeSaved(bytes).value_or(Saved());
+  REQUIRE(loaded.promises.size() == 2);
+  const Content& content = *loaded.raft.value_or(Raft::State()).committed->content;
+  CHECK(std::ranges::equal(content.shards, f.version.content->shards));
+  CHECK(std::ranges::equal(content.hosted, f.version.content->hosted));
+  CHECK((loaded.promises[0].to == SeatOf(4) && loaded.promises[0].hosted));
+  CHECK((loaded.promises[1].to == SeatOf(4) && !loaded.promises[1].hosted));
+}
+
+TEST_CASE("a difference that lacks the primary's replica is converted with the help of its base") {
+  Fixture f;
+  const Version base = f.version;
+  f.Change([](Proposal& proposal) {
+    proposal.Evict(Fixture::At(3));
+    proposal.Waive(Fixture::At(2));
+  });
+  ControlMessage message;
+  message.commit = std::make_shared<Difference>(Subtract(f.version, *base.content));
+  const std::string bytes = Encode(message);
+  CHECK((HasStoredId(bytes, 2) && HasStoredId(bytes, 3)));
+  const DifferencePtr read = DecodeControlMessage(bytes).value_or(ControlMessage()).commit;
+  REQUIRE(read != nullptr);
+  const VersionPtr sum = Add(*base.content, *read);
+  REQUIRE(sum != nullptr);
+  CHECK(ShardOf(*sum, 16) == ShardOf(f.version, 16));
+  CHECK(std::ranges::equal(sum->content->hosted, f.version.content->hosted));
+}
+
+TEST_CASE("reports and commands name a hosted replica by its stored id") {
+  Fixture f;
+  f.Say(1, {.shard = Shard(16),
+            .successors = {Node(2)},
+            .elect = Elect(3),
+            .in_sync = CopySet{{9}, 1, Fixture::Copies({1})}});
+  const MetadataCommand waive{
+      .kind = MetadataCommand::Kind::kWaive, .node = Node(2), .shard = Shard(16)};
+  ControlMessage message;
+  Report& sent = message.relayed.emplace_back(1, f.reports.at(Node(1))).report;
+  sent.requests.command = waive;
+  const std::string bytes = Encode(message);
+  for (uint8_t n = 1; n <= 3; ++n) CHECK(HasStoredId(bytes, n));
+  const Report read = DecodeControlMessage(bytes).value_or(ControlMessage()).relayed.at(0).report;
+  CHECK(*read.hosting == *sent.hosting);
+  CHECK(WithReplicaId(read.requests.command.value_or(MetadataCommand()), *f.version.content) ==
+        waive);
 }
 
 TEST_CASE("a record holds at most 2048 hosted replicas") {

@@ -27,30 +27,26 @@ struct StalledSplit {
       proposal.Split(Shard(kSource),
                      {Shard(kTarget), Slots(100, 199), {Node(4), Node(2), Node(3)}});
     });
-    Elect(kSource, {ElectRequest::Cause::kOwnPlace, Replica(1, kSource), 1, 1, {}});
-    Elect(kTarget, {ElectRequest::Cause::kOwnPlace, Replica(4, kTarget), 4, 4, {}});
+    Elect(kSource, {ElectRequest::Cause::kOwnPlace, Node(1), 1, 1, {}});
+    Elect(kTarget, {ElectRequest::Cause::kOwnPlace, Node(4), 4, 4, {}});
   }
-  static NodeId Replica(uint8_t node, uint8_t shard) { return ReplicaAt(Node(node), Shard(shard)); }
-  uint8_t PrimaryOf(uint8_t shard) const {
-    return ReplicaAt(ShardOf(version, shard).primary, Shard(shard)).bytes.back();
-  }
+  uint8_t PrimaryOf(uint8_t shard) const { return ShardOf(version, shard).primary.bytes.back(); }
 
   void Elect(uint8_t shard, const ElectRequest& request) {
     version = After(version, [&](Proposal& proposal) {
-      proposal.Elect(request);
+      proposal.Elect(Shard(shard), request);
       ShardDescriptor& descriptor = *proposal.Edit().Find(Shard(shard));
       descriptor.in_sync = {descriptor.term, 1, {}};
-      for (const uint8_t n : sets.at(shard))
-        descriptor.in_sync.members.push_back({Replica(n, shard), n});
+      for (const uint8_t n : sets.at(shard)) descriptor.in_sync.members.push_back({Node(n), n});
     });
   }
   void HandOverTo(const NodeId& replica) {
     handovers.push_back(now);
-    uint8_t node = ReplicaAt(replica, Shard(kTarget)).bytes.back();
+    uint8_t node = replica.bytes.back();
     if (node == unreachable) node = PrimaryOf(kTarget);
     const auto cause = node == PrimaryOf(kTarget) ? ElectRequest::Cause::kOwnPlace
                                                   : ElectRequest::Cause::kPrimaryFailed;
-    Elect(kTarget, {cause, Replica(node, kTarget), node, node, ShardOf(version, kTarget).term});
+    Elect(kTarget, {cause, Node(node), node, node, ShardOf(version, kTarget).term});
   }
   void Report() {
     for (uint8_t n = 1; n <= 4; ++n) {

@@ -431,8 +431,13 @@ TEST_CASE("a host that sets its own options again keeps its partitions") {
   Options own = team.cluster.node(owner).options();
   own.details.metadata = {{"name", "another"}};
   REQUIRE(team.cluster.node(owner).Reconfigure(own).ok());
-  CHECK(Partitions::ToldIn(team.cluster.node(owner).options().details).stated() == 6);
   CHECK(team.After(Seconds(2)) == Counts{3, 3});
+  for (const Name& name : team.cluster.names()) {
+    const std::shared_ptr<const ClusterView> view = team.cluster.node(name).view();
+    const NodeView& seen = *view->Find(team.cluster.IdOf(owner));
+    CHECK(seen.job.partitions == 6);
+    CHECK(seen.details == own.details);
+  }
   CHECK(team[owner].TokenFor(kFirst) == token);
 }
 

@@ -7,7 +7,7 @@
 #include <utility>
 #include <vector>
 
-#include "node/node_core.h"
+#include "node/core/node_core.h"
 #include "support/catch.h"
 #include "support/view_builder.h"
 

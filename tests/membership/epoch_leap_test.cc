@@ -6,7 +6,7 @@
 #include <memory>
 #include <utility>
 
-#include "node/node_core.h"
+#include "node/core/node_core.h"
 #include "support/catch.h"
 #include "support/core_with_peers.h"
 

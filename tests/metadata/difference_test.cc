@@ -102,7 +102,8 @@ TEST_CASE("a record of the most members fits into a frame, with host names of 12
 
 TEST_CASE("a difference carries what has changed, and costs about as much to apply") {
   const Version base = ManyShards(2000);
-  const NodeId successor = base.content->shards.At(5).in_sync.members.back().node;
+  const ShardDescriptor& shard = base.content->shards.At(5);
+  const ReplicaId successor{shard.in_sync.members.back().node, shard.id};
   const Version next = After(base, [&](Proposal& proposal) { proposal.Waive(successor); });
   ControlMessage message;
   message.commit = std::make_shared<Difference>(Subtract(next, *base.content));
@@ -132,7 +133,10 @@ TEST_CASE("a difference is refused just when the whole version would be") {
       const auto slot = static_cast<uint16_t>(rng.Below(kSlotCount));
       const std::vector<std::function<void()>> changes = {
           [&] { member.shard = shard.id; },
-          [&] { member.leaving = !member.leaving; },
+          [&] {
+            if (!content.hosted.empty()) content.hosted.begin()->leaving ^= true;
+          },
+          [&] { shard.hosted = !shard.hosted; },
           [&] { shard.primary = other.id.node; },
           [&] { shard.successor = other.id.node; },
           [&] { shard.slots.Add(Slots(slot, slot)); },
@@ -145,10 +149,10 @@ TEST_CASE("a difference is refused just when the whole version would be") {
           [&] { ++member.id.storage_id; },
           [&] { proposal.Reassign({member.id.node, rng.Next()}); },
           [&] {
-            if (!content.hosted.empty()) content.hosted.Erase(content.hosted.At(0).id.node);
+            if (!content.hosted.empty()) content.hosted.Erase(content.hosted.At(0).id);
           },
           [&] {
-            if (!content.hosted.empty()) proposal.Evict(NodeId(content.hosted.At(0).id.node));
+            if (!content.hosted.empty()) proposal.Evict(content.hosted.At(0).id);
           }};
       changes[rng.Below(changes.size())]();
     });

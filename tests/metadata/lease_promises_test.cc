@@ -72,7 +72,7 @@ TEST_CASE("a successor waits for the whole lease if its predecessor does not wai
     });
   }
   SECTION("the successor was appointed, and not elected") {
-    next = After(voter.before, [](Proposal& proposal) { proposal.Waive(Node(2)); });
+    next = After(voter.before, [](Proposal& proposal) { proposal.Waive({Node(2), Shard(1)}); });
   }
   REQUIRE(ShardOf(next, 1).primary == Node(2));
   CHECK(voter.GradeOf(Confirming(2, 11), next, 4) == Grade::kNone);
@@ -84,7 +84,7 @@ TEST_CASE("a shard that takes slots from a new primary goes on with safe request
   const Version moved = After(voter.elected, [&](Proposal& proposal) {
     if (exported)
       proposal.Edit().Find(Shard(1))->exports = {{ShardOf(voter.elected, 4).id, Slots(0, 0)}};
-    proposal.Transfer(Slots(0, 0), Node(4));
+    proposal.Transfer(Slots(0, 0), {Node(4), Shard(4)});
   });
   CHECK(voter.GradeOf(Confirming(4, 12), moved, 3) == (exported ? Grade::kSafe : Grade::kNone));
 }
@@ -128,7 +128,8 @@ TEST_CASE("while a version is being saved, the voter backs neither primary") {
 
 TEST_CASE("a shard that has taken slots by force waits for their former owner") {
   Voter voter;
-  const Version seized = After(voter.before, [](Proposal& d) { d.Transfer(Slots(0, 0), Node(4)); });
+  const Version seized =
+      After(voter.before, [](Proposal& d) { d.Transfer(Slots(0, 0), {Node(4), Shard(4)}); });
   CHECK_FALSE(voter.Backs(ReportOf(4, 11), seized, 3));
   CHECK(voter.Backs(ReportOf(1, 11), seized, 3));
   CHECK(voter.Backs(ReportOf(4, 11), seized, 3));
@@ -145,15 +146,9 @@ TEST_CASE("a promise outlasts a restart") {
 
 // Nodes 1 and 2 host a shard, which node 1 leads. Promises last 10 s, and short ones 2 s.
 struct HostsVoter {
-  static NodeId Replica(uint8_t node) { return ReplicaAt(Node(node), Shard(16)); }
-  static Report Primary(uint8_t node, const Version& version) {
-    Report report = ReportOf(node, version.stamp.number);
-    report.id.node = Replica(node);
-    return report;
-  }
   Grade Back(uint8_t node, const Version& version, int now) {
-    return promises.Back(Primary(node, version), version, version, At(now + 10), At(now),
-                         At(now + 2));
+    return promises.Back(ReportOf(node, version.stamp.number), version, version, At(now + 10),
+                         At(now), At(now + 2), Shard(16));
   }
   void Restart(const Version& version, int now) {
     promises =
@@ -161,17 +156,17 @@ struct HostsVoter {
   }
   static Version Elected(const Version& version, uint64_t copy = 2) {
     return After(version, [&](Proposal& proposal) {
-      proposal.Elect({ElectRequest::Cause::kForced, Replica(2), 2, copy, ShardOf(version, 16).term,
+      proposal.Elect(Shard(16),
+                     {ElectRequest::Cause::kForced, Node(2), 2, copy, ShardOf(version, 16).term,
                       /*anyway=*/true});
     });
   }
 
   const Version mixed = After(TwoShards(), [](Proposal& proposal) {
     proposal.Assign({{Shard(16), Slots(0, 199), {Node(1), Node(2)}}});
-    proposal.Elect({ElectRequest::Cause::kOwnPlace, Replica(1), 1, 1, {}});
-    proposal.SetInSync(
-        Primary(1, TwoShards()),
-        {proposal.content().Find(Shard(16))->term, 1, {{Replica(1), 1}, {Replica(2), 2}}});
+    proposal.Elect(Shard(16), {ElectRequest::Cause::kOwnPlace, Node(1), 1, 1, {}});
+    proposal.SetInSync({Node(1), Shard(16)}, 1,
+                       {proposal.content().Find(Shard(16))->term, 1, {{Node(1), 1}, {Node(2), 2}}});
   });
   const Version upgraded =
       After(mixed, [](Proposal& proposal) { proposal.Edit().short_promises = true; });

@@ -1,6 +1,6 @@
 // How often a node wakes while nothing happens.
 
-#include "node/node_core.h"
+#include "node/core/node_core.h"
 #include "support/catch.h"
 #include "support/core_with_peers.h"
 #include "support/view_builder.h"

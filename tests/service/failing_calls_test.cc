@@ -6,6 +6,7 @@
 #include <utility>
 #include <vector>
 
+#include "node/runtime/internals.h"
 #include "service/moody_nodes.h"
 #include "service/storage/harmful_calls.h"
 
@@ -259,11 +260,11 @@ TEST_CASE("a slot whose NextWake throws is named, and serves on") {
 
 TEST_CASE("a slot whose NextWake has killed processes is not woken") {
   MoodyNodes nodes;
-  NodeDetailsChanged peer;
-  peer.details.metadata[HarmfulCalls::kTag] =
-      FormatSuspects({{CallName::Of(CallName::Kind::kNextWake, SlotId{7}), 2, true}});
-  peer.id.bytes[0] = 1;
-  for (const Name& name : nodes.Running()) nodes.service(name).OnEvent(peer, Instant());
+  const JobDetails details{.suspected_calls = FormatSuspects(
+                               {{CallName::Of(CallName::Kind::kNextWake, SlotId{7}), 2, true}})};
+  for (const Name& name : nodes.Running())
+    REQUIRE(NodeInternals::Announce(nodes.cluster.node(name), details).ok());
+  nodes.cluster.Advance(Seconds(1));
   CHECK(nodes.Ask(true, "timers 1").text == "ok");
   nodes.cluster.Advance(Seconds(12));
   CHECK(nodes.Ask(false, "").text == "1");

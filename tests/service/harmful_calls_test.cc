@@ -11,6 +11,7 @@
 
 #include "clusterkit/random.h"
 #include "clusterkit/service/service.h"
+#include "membership/job_details.h"
 #include "support/catch.h"
 
 namespace clusterkit {
@@ -33,11 +34,9 @@ struct MortalNode {
     Restart();
   }
   void Hear(MortalNode& other) {
-    NodeDetails details;
     const std::string& suspects = other.calls->notes().suspects();
-    if (!suspects.empty()) details.metadata[HarmfulCalls::kTag] = suspects;
-    REQUIRE(details.Validate().ok());
-    calls->Hear(other.id, details, now);
+    REQUIRE(ToWire({}, {.suspected_calls = suspects}).Validate().ok());
+    calls->Hear(other.id, suspects, now);
   }
   bool Refuses(const std::string& request) const {
     return calls->Refusal(CallName::Kind::kApply, {7}, request) != nullptr;

@@ -7,6 +7,7 @@
 #include <utility>
 #include <vector>
 
+#include "clusterkit/routing.h"
 #include "controller/failover/replica_reports.h"
 #include "metadata/hosting.h"
 #include "service/deployed.h"
@@ -44,6 +45,51 @@ TEST_CASE("three nodes share the primaries, and with three more the shards are s
   CHECK(CountLed(fleet, "n0", "n5") == 2);
   CHECK(fleet.unknown == 0);
   CHECK(fleet.CheckHistories() == kFine);
+}
+
+TEST_CASE("a service's slot map names the node of each primary, but gives that node no authority") {
+  Deployed fleet({});
+  const auto check = [&](const Name& name) {
+    const std::shared_ptr<const ClusterView> view = fleet.cluster.node(name).view();
+    CHECK(view->slots().AssignedCount() == kSlotCount);
+    CHECK(view->self().slot_count > 0);
+    for (const placement::Shard& shard : fleet.service(name).shards()) {
+      const SlotId slot = shard.slots.Ranges().back().last;
+      CHECK(view->OwnerOf(slot) == view->Find(shard.primary));
+      CHECK_FALSE(AuthorityFor(*view, slot, fleet.cluster.LocalNow(name)).has_value());
+    }
+  };
+  REQUIRE(fleet.Settle() == kFine);
+  check("n0");
+  fleet.Grow();
+  REQUIRE(fleet.Settle() == kFine);
+  check("n0");
+  check("n3");
+  CHECK(fleet.cluster.DiskOf("n0").value_or(PersistentState()).slots.AssignedCount() == 0);
+}
+
+TEST_CASE("a node of a service that becomes a witness while it leads shards serves on") {
+  Deployed fleet({.nodes = 4, .zones = 0});
+  REQUIRE(fleet.Settle() == kFine);
+  Node& node = fleet.cluster.node("n0");
+  REQUIRE(node.view()->self().slot_count > 0);
+  Options options = node.options();
+  options.voting = Voting::kWitness;
+  REQUIRE(node.Reconfigure(options).ok());
+  fleet.cluster.Advance(Seconds(2));
+  CHECK(fleet.TakesWrites());
+}
+
+TEST_CASE("the node of a service refuses the commands of a bare node") {
+  Deployed fleet({});
+  REQUIRE(fleet.Settle() == kFine);
+  Node& node = fleet.cluster.node("n0");
+  const NodeId other = fleet.cluster.IdOf("n1");
+  const SlotSet own = node.view()->slots().SlotsOf(node.view()->self().id);
+  for (const absl::Status& status :
+       {node.RemoveSlots(own), node.BindSlots(own, other), node.MoveSlots(own, other),
+        node.BeginExport(own, other), node.Replicate(other), node.HandOver(Seconds(1))})
+    CHECK(absl::IsFailedPrecondition(status));
 }
 
 // Returns false if the cut has met no slots on their way, and so has not stalled the source.
@@ -100,10 +146,10 @@ TEST_CASE("a copy that has moved is evicted only after its primary has left it o
     const metadata::VersionPtr before = newest();
     fleet.cluster.Advance(absl::Microseconds(200));
     const metadata::VersionPtr after = newest();
-    for (const metadata::Member& member : before->content->hosted) {
-      if (after->content->IsHosted(member.id.node)) continue;
+    for (const metadata::Replica& replica : before->content->hosted) {
+      if (after->content->Has(replica.id)) continue;
       ++evicted;
-      CHECK_FALSE(after->content->Find(member.shard)->in_sync.AdmitsCopyAt(member.id.node));
+      CHECK_FALSE(after->content->Find(replica.id.shard)->in_sync.AdmitsCopyAt(replica.id.node));
     }
   }
 }
@@ -410,9 +456,8 @@ TEST_CASE("a recovery waits for a survivor that is still opening its copies") {
 TEST_CASE("a service takes no slots by hand, and checks its options") {
   Deployed fleet({.nodes = 1});
   REQUIRE(fleet.Settle() == kFine);
-  REQUIRE(fleet.cluster.node("n0").AddSlots(SlotSet::Of({SlotId{0}, SlotId{0}})).ok());
-  fleet.cluster.Advance(Seconds(1));
-  CHECK(fleet.Said("places its slots by itself"));
+  CHECK(fleet.cluster.node("n0").AddSlots(SlotSet::Of({SlotId{0}, SlotId{0}})) ==
+        absl::FailedPreconditionError("this cluster places its slots by itself"));
 
   const int shards = GENERATE(0, PlacementOptions::kMaxShards + 1);
   const std::unique_ptr<Transport> transport = fleet.cluster.NewTransport("n0");

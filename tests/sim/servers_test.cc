@@ -94,7 +94,7 @@ TEST_CASE("a link is cut whichever node is the controller") {
 
 TEST_CASE("a copy that is elected amid the first snapshot of a restore begins anew") {
   // Two restarts without links between the copies leave the replicas in need of snapshots.
-  std::string script = "servers seed=1 nodes=3 shards=3 node-timeout=1s restore=200000\n";
+  std::string script = "servers seed=5 nodes=3 shards=3 node-timeout=1s restore=200000\n";
   const auto on_all = [&](const char* step, const char* rest) {
     for (const char* node : {" n0", " n1", " n2"}) absl::StrAppend(&script, step, node, rest, "\n");
   };

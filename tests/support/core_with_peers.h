@@ -16,7 +16,7 @@
 #include "absl/functional/function_ref.h"
 #include "clusterkit/voter_sets.h"
 #include "membership/handshake.h"
-#include "node/node_core.h"
+#include "node/core/node_core.h"
 #include "support/view_builder.h"
 
 namespace clusterkit {

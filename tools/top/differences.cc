@@ -1,5 +1,6 @@
 #include "top/differences.h"
 
+#include <algorithm>
 #include <array>
 #include <functional>
 #include <set>
@@ -149,7 +150,13 @@ std::vector<Difference> Compare(const std::vector<View>& views) {
                   [](const Status& status) { return absl::StrCat(status.cluster->current_epoch); });
   const Names names = NamesIn(witnesses);
   CompareNodes(witnesses, names, differences);
-  CompareSlots(witnesses, names, differences);
+  // The nodes of a service show no slots in release 0.4.0, which is no disagreement.
+  std::erase_if(witnesses, [](const Witness& witness) {
+    return witness.status->service &&
+           std::ranges::all_of(witness.status->nodes,
+                               [](const Node& node) { return node.slot_count == 0; });
+  });
+  if (!witnesses.empty()) CompareSlots(witnesses, names, differences);
   return differences.Take();
 }
 

@@ -163,9 +163,9 @@ class Service : public Observer {
   // This process leads some shards, and follows others. The cluster places, moves and replaces
   // their copies by itself. `machines` outlives this, and the work that Ports::run_aside has begun.
   //
-  // The node's view shows the members and no slots: see shards(). Node::Stop hands over all
-  // primaries, Node::Leave waits until all copies have moved, and Node::Recover covers all shards.
-  // Start() switches Options::require_full_coverage off.
+  // The node's view shows which node leads each slot, and shards() has all copies. Node::Stop hands
+  // over all primaries, Node::Leave waits until all copies have moved, and Node::Recover covers all
+  // shards. Start() switches Options::require_full_coverage off.
   Service(const ServiceOptions& options, StateMachines& machines, Ports ports);
   // Requests that wait are dropped without an answer.
   ~Service() override;

@@ -159,9 +159,8 @@ absl::StatusOr<v1::OperatorResponse> AskForPlan(Session& session, Overview::Node
   }
 }
 
-}  // namespace
-
-absl::Status Recover(Session& session) {
+// Aborted: the node has another plan by now, and has done nothing.
+absl::Status PlanAndRecover(Session& session) {
   CLUSTERKIT_ASSIGN_OR_RETURN(Overview overview, session.Look());
   // A node that has just died counts as online for a while, and the plan would rely on it.
   const auto judged = [&](const Overview& now) -> absl::StatusOr<bool> {
@@ -212,6 +211,20 @@ absl::Status Recover(Session& session) {
       absl::Minutes(1) + absl::Milliseconds(overview.node_timeout_ms()) * 4;
   return session.Await(session.TimeLimit(usual), "the recovery has begun, but has not ended",
                        recovered);
+}
+
+}  // namespace
+
+// A late FAIL notice from a lost node marks a survivor as failed until that survivor answers a
+// ping, and so can change the plan for a moment.
+absl::Status Recover(Session& session) {
+  constexpr int kMostPlans = 3;
+  for (int plans = 1;; ++plans) {
+    absl::Status status = PlanAndRecover(session);
+    if (!absl::IsAborted(status) || plans == kMostPlans) return status;
+    session.Say(
+        "The cluster has changed since that plan, so nothing was done. A new plan follows.");
+  }
 }
 
 }  // namespace clusterkit::ctl

@@ -12,7 +12,7 @@
 
 namespace clusterkit {
 
-Acceptor::Acceptor(const Parts& parts, Voters& voters, LeaseGrants& grants, Claims& claims)
+Acceptor::Acceptor(const BareParts& parts, Voters& voters, LeaseGrants& grants, Claims& claims)
     : Part(parts),
       shard_(parts.shard),
       detector_(parts.detector),

@@ -3,6 +3,7 @@
 #ifndef CLUSTERKIT_BARE_NODE_GOSSIP_ACCEPTOR_H_
 #define CLUSTERKIT_BARE_NODE_GOSSIP_ACCEPTOR_H_
 
+#include "bare_node/own_shard.h"
 #include "clusterkit/failover_coordinator.h"
 #include "membership/links.h"
 #include "membership/part.h"
@@ -15,7 +16,7 @@ class Claims;
 
 class Acceptor : private Part {
  public:
-  Acceptor(const Parts& parts, Voters& voters, LeaseGrants& grants, Claims& claims);
+  Acceptor(const BareParts& parts, Voters& voters, LeaseGrants& grants, Claims& claims);
 
   void OnVoteRequest(Link& link, const Header& header, const FailoverAuthRequest& request);
   void OnWithdraw(const Header& header, const FailoverAuthWithdraw& withdraw);

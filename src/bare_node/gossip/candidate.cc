@@ -5,11 +5,11 @@
 #include <variant>
 
 #include "bare_node/gossip/lease_grants.h"
-#include "bare_node/own_role.h"
 #include "bare_node/own_shard.h"
 #include "membership/effect_runner.h"
 #include "membership/heartbeats.h"
 #include "membership/outbox.h"
+#include "membership/own_role.h"
 
 namespace clusterkit {
 namespace {
@@ -24,7 +24,7 @@ struct NameOfStep {
 
 }  // namespace
 
-Candidate::Candidate(const Parts& parts, Voters& voters, LeaseGrants& grants)
+Candidate::Candidate(const BareParts& parts, Voters& voters, LeaseGrants& grants)
     : Part(parts),
       process_(parts.process),
       shard_(parts.shard),

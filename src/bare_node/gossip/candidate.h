@@ -10,6 +10,7 @@
 #include "absl/status/status.h"
 #include "bare_node/gossip/voters.h"
 #include "bare_node/handover.h"
+#include "bare_node/own_shard.h"
 #include "clusterkit/failover_coordinator.h"
 #include "clusterkit/node_status.h"
 #include "membership/part.h"
@@ -21,7 +22,7 @@ class LeaseGrants;
 
 class Candidate : private Part {
  public:
-  Candidate(const Parts& parts, Voters& voters, LeaseGrants& grants);
+  Candidate(const BareParts& parts, Voters& voters, LeaseGrants& grants);
 
   void Advance();
   uint64_t rounds() const { return rounds_; }  // Each round uses up an epoch.

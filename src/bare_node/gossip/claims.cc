@@ -5,12 +5,13 @@
 #include <utility>
 #include <vector>
 
-#include "bare_node/own_role.h"
+#include "bare_node/bare_node.h"
 #include "bare_node/own_shard.h"
 #include "bare_node/slot_transfers.h"
 #include "membership/connections.h"
 #include "membership/heartbeats.h"
 #include "membership/outbox.h"
+#include "membership/own_role.h"
 #include "membership/owners_heard.h"
 #include "view/shard_leader.h"
 
@@ -27,12 +28,13 @@ bool ExpectsSlots(const OpenSlots& open) {
 
 }  // namespace
 
-Claims::Claims(const Parts& parts)
+Claims::Claims(const BareParts& parts)
     : Part(parts),
       shard_(parts.shard),
       connections_(parts.connections),
       outbox_(parts.outbox),
       heartbeats_(parts.heartbeats),
+      node_(parts.node),
       role_(parts.role),
       moves_(parts.moves) {}
 
@@ -183,7 +185,7 @@ bool Claims::MayChangeShard() const {
   if (IsPrimary()) return !ExpectsSlots(*shard_.slot_marks.open());
   // A replica may hear of the slots that its primary gave away before it hears of those that the
   // primary took. So a replica that may hold safe writes waits for its primary's word.
-  return !role_.HasSafeCopy();
+  return !node_.HasSafeCopy();
 }
 
 // Leaves a shard that lost its last slot at a time when this node could not leave.
@@ -217,6 +219,7 @@ void Claims::LeaveLostShard() {
   // Usually the slots have other owners, whose claims have not arrived yet.
   if (!HeardFromAllOwners(*replaced_at_, View(), table_)) return;
   replaced_at_.reset();
+  shard_.copy_sets.OnNewRole();
   role_.FoundShard();
 }
 

@@ -9,13 +9,14 @@
 
 #include "absl/container/btree_map.h"
 #include "absl/container/btree_set.h"
+#include "bare_node/own_shard.h"
 #include "membership/part.h"
 
 namespace clusterkit {
 
 class Claims : private Part {
  public:
-  explicit Claims(const Parts& parts);
+  explicit Claims(const BareParts& parts);
 
   void OnHeartbeat(const Header& header);
   void OnUpdate(const SlotUpdate& update);
@@ -43,6 +44,7 @@ class Claims : private Part {
   Connections& connections_;
   Outbox& outbox_;
   Heartbeats& heartbeats_;
+  const BareNode& node_;
   OwnRole& role_;
   SlotTransfers& moves_;
   absl::btree_set<NodeId> claims_to_confirm_;  // Each is told when its claim is durable.

@@ -7,7 +7,7 @@
 
 namespace clusterkit {
 
-Forgetting::Forgetting(const Parts& parts)
+Forgetting::Forgetting(const BareParts& parts)
     : Part(parts),
       membership_(parts.membership),
       connections_(parts.connections),

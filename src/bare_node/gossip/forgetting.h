@@ -7,6 +7,7 @@
 #include <vector>
 
 #include "absl/status/status.h"
+#include "bare_node/own_shard.h"
 #include "membership/membership.h"
 #include "membership/part.h"
 
@@ -15,7 +16,7 @@ namespace clusterkit {
 // docs/internals/rules.md ("Forgetting a node") says what keeps a forgotten node from coming back.
 class Forgetting : private Part {
  public:
-  explicit Forgetting(const Parts& parts);
+  explicit Forgetting(const BareParts& parts);
 
   absl::Status Forget(const NodeId& node);
   void OnBansHeard(const NodeId& from, const std::vector<ForgottenNode>& told);

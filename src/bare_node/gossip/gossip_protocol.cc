@@ -10,8 +10,8 @@
 
 #include "absl/functional/function_ref.h"
 #include "absl/status/status.h"
+#include "bare_node/bare_node.h"
 #include "bare_node/gossip/voters.h"
-#include "bare_node/own_role.h"
 #include "bare_node/own_shard.h"
 #include "bare_node/slot_transfers.h"
 #include "base/check.h"
@@ -20,13 +20,15 @@
 #include "membership/effect_runner.h"
 #include "membership/heartbeats.h"
 #include "membership/outbox.h"
+#include "membership/own_role.h"
 #include "membership/peers.h"
 
 namespace clusterkit {
 
-GossipProtocol::GossipProtocol(const Parts& parts, std::optional<VoteLedgerState> ledger)
+GossipProtocol::GossipProtocol(const BareParts& parts, std::optional<VoteLedgerState> ledger)
     : Part(parts),
       process_(parts.process),
+      node_(parts.node),
       shard_(parts.shard),
       membership_(parts.membership),
       outbox_(parts.outbox),
@@ -48,10 +50,10 @@ void GossipProtocol::Decide() {
   roles_.FollowIfDue();
   roles_.PassOnFromDead();  // First, or this node would stand against a primary that is replaced.
   voters_.Follow();
-  candidate_.OnHandover(shard_.handover.AdvanceReplica(role_.HandoverSituation()));
+  candidate_.OnHandover(shard_.handover.AdvanceReplica(node_.HandoverSituation()));
   if (!Frozen()) candidate_.Advance();
   forgetting_.ForgetLeaving();
-  role_.AdvanceDeparture();
+  AdvanceDeparture();
   slots_.TakeDue();
   // A slot that moved without its data would lose safe writes.
   if (shard_.slot_marks.open()->plan())
@@ -60,6 +62,10 @@ void GossipProtocol::Decide() {
   claims_.LeaveLostShard();
   claims_.LeaveEmptyShard();
   data_.Advance(AcceptedSet());
+}
+
+void GossipProtocol::AdvanceDeparture() {
+  node_.AdvanceDeparture({.obstacle = node_.CheckCopyMayLeave()});
 }
 
 std::optional<ServeLease::Ends> GossipProtocol::LeaseEnd() {
@@ -123,7 +129,7 @@ void GossipProtocol::OnBody(Link& link, const Message& message) {
         }
       },
       [&](const PauseRequest& body) {
-        effects_.Carry(shard_.handover.OnPauseRequest(header, body, role_.HandoverSituation()));
+        effects_.Carry(shard_.handover.OnPauseRequest(header, body, node_.HandoverSituation()));
       },
       [&](const SlotMoveStep& body) { slots_.OnMoveStep(link, header, body); },
       [&](const SlotMoveAnswer& body) { moves_.OnAnswer(header, body); },
@@ -184,7 +190,7 @@ void GossipProtocol::FollowNextPrimary() {
   const KnownNode* primary = table_.Find(next);
   if (primary == nullptr || primary->role != Role::kPrimary) {
     shard_.copy_exit.Follow(std::nullopt);
-  } else if (primary->shard == self().shard || role_.MayDropCopy()) {
+  } else if (primary->shard == self().shard || node_.MayDropCopy()) {
     role_.BecomeReplica(next, RoleChanged::Cause::kCommand);
   }
 }
@@ -219,7 +225,7 @@ void GossipProtocol::OnCron() {
   outbox_.SetSavePause(large ? SavePause(table_.size(), options_) : absl::ZeroDuration(),
                        /*soon_too=*/false);
   const std::optional<NodeId> orphan = shard_.migration.Evaluate(View(), now_);
-  if (orphan && !Frozen() && role_.MayDropCopy())
+  if (orphan && !Frozen() && node_.MayDropCopy())
     role_.BecomeReplica(*orphan, RoleChanged::Cause::kOrphan);
   FollowNextPrimary();
   if (!IsPrimary()) return;
@@ -307,7 +313,7 @@ void GossipProtocol::CheckThoroughly(absl::FunctionRef<bool(const NodeId&)> know
 
 // --- OwnData -------------------------------------------------------------------------------------
 
-OwnData::OwnData(const Parts& parts, Voters& voters)
+OwnData::OwnData(const BareParts& parts, Voters& voters)
     : Part(parts),
       process_(parts.process),
       shard_(parts.shard),

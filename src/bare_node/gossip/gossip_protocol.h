@@ -25,6 +25,7 @@
 #include "bare_node/gossip/own_slots.h"
 #include "bare_node/gossip/peer_roles.h"
 #include "bare_node/gossip/voters.h"
+#include "bare_node/own_shard.h"
 #include "membership/part.h"
 #include "membership/protocol.h"
 
@@ -36,7 +37,7 @@ class Voters;
 
 class OwnData : private Part {
  public:
-  OwnData(const Parts& parts, Voters& voters);
+  OwnData(const BareParts& parts, Voters& voters);
 
   // `stored`: see Protocol::AcceptedSet.
   void Advance(const CopySet& stored);
@@ -57,9 +58,7 @@ class OwnData : private Part {
 // Hands each input to the part that it is for, and draws the consequences in one fixed order.
 class GossipProtocol : public Protocol, protected Part {
  public:
-  GossipProtocol(const Parts& parts, std::optional<VoteLedgerState> ledger);
-  // Must be called after the node table has been loaded.
-  virtual void OnRestart() {}
+  GossipProtocol(const BareParts& parts, std::optional<VoteLedgerState> ledger);
 
   bool Hears(Link& link, const Message& message) override;
   void OnHeader(Link& link, const Message& message, bool current) override;
@@ -82,6 +81,7 @@ class GossipProtocol : public Protocol, protected Part {
   void Complete(Heartbeat& heartbeat, const NodeId& peer, const Heartbeat* asked,
                 bool durable) override;
   Questions WhomToHear() const override;
+  bool GoesByGossip() const override { return true; }
   bool ElectionIsOpen(const ShardId& shard) const override;
   bool Confirmed() override;
   const CopySet& AcceptedSet() const override { return no_set_; }
@@ -93,6 +93,7 @@ class GossipProtocol : public Protocol, protected Part {
 
  protected:
   const Voters& voters() const { return voters_; }
+  void AdvanceDeparture();
   // While this is true the node neither stands, votes, serves nor supports a lease.
   virtual bool Frozen() const { return false; }
 
@@ -101,6 +102,7 @@ class GossipProtocol : public Protocol, protected Part {
   void FollowNextPrimary();
 
   Process& process_;
+  BareNode& node_;
   OwnShard& shard_;
   Membership& membership_;
   Outbox& outbox_;

@@ -7,7 +7,7 @@
 
 namespace clusterkit {
 
-LeaseGrants::LeaseGrants(const Parts& parts) : Part(parts), detector_(parts.detector) {}
+LeaseGrants::LeaseGrants(const BareParts& parts) : Part(parts), detector_(parts.detector) {}
 
 void LeaseGrants::SupportAll() {
   for (const NodeId& peer : table_.Peers()) Support(peer);

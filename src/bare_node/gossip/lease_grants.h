@@ -4,6 +4,7 @@
 #define CLUSTERKIT_BARE_NODE_GOSSIP_LEASE_GRANTS_H_
 
 #include "absl/functional/function_ref.h"
+#include "bare_node/own_shard.h"
 #include "clusterkit/failover_coordinator.h"
 #include "membership/part.h"
 
@@ -12,7 +13,7 @@ namespace clusterkit {
 // Only this class writes PeerFacts::supported.
 class LeaseGrants : private Part {
  public:
-  explicit LeaseGrants(const Parts& parts);
+  explicit LeaseGrants(const BareParts& parts);
 
   // Notes that this node may have supported the lease of `node` just now, by a pong or by a vote.
   void Support(const NodeId& node) { table_.facts(node).supported = now_; }

@@ -6,17 +6,17 @@
 
 #include "bare_node/gossip/claims.h"
 #include "bare_node/gossip/voters.h"
-#include "bare_node/own_role.h"
 #include "bare_node/own_shard.h"
 #include "bare_node/slot_transfers.h"
 #include "base/status_macros.h"
 #include "membership/effect_runner.h"
 #include "membership/heartbeats.h"
 #include "membership/outbox.h"
+#include "membership/own_role.h"
 
 namespace clusterkit {
 
-OwnSlots::OwnSlots(const Parts& parts, Voters& voters, Claims& claims)
+OwnSlots::OwnSlots(const BareParts& parts, Voters& voters, Claims& claims)
     : Part(parts),
       shard_(parts.shard),
       outbox_(parts.outbox),

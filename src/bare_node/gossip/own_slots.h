@@ -4,6 +4,7 @@
 #define CLUSTERKIT_BARE_NODE_GOSSIP_OWN_SLOTS_H_
 
 #include "absl/status/status.h"
+#include "bare_node/own_shard.h"
 #include "membership/links.h"
 #include "membership/part.h"
 
@@ -14,7 +15,7 @@ class Claims;
 
 class OwnSlots : private Part {
  public:
-  OwnSlots(const Parts& parts, Voters& voters, Claims& claims);
+  OwnSlots(const BareParts& parts, Voters& voters, Claims& claims);
 
   absl::Status Add(const SlotSet& slots);
   absl::Status Remove(const SlotSet& slots);

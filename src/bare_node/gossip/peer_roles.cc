@@ -6,16 +6,16 @@
 
 #include "bare_node/gossip/claims.h"
 #include "bare_node/gossip/voters.h"
-#include "bare_node/own_role.h"
 #include "bare_node/own_shard.h"
 #include "bare_node/slot_transfers.h"
 #include "membership/effect_runner.h"
 #include "membership/outbox.h"
+#include "membership/own_role.h"
 #include "view/shard_leader.h"
 
 namespace clusterkit {
 
-PeerRoles::PeerRoles(const Parts& parts, Voters& voters, Claims& claims)
+PeerRoles::PeerRoles(const BareParts& parts, Voters& voters, Claims& claims)
     : Part(parts),
       shard_(parts.shard),
       outbox_(parts.outbox),

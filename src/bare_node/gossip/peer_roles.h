@@ -8,6 +8,7 @@
 #include <utility>
 #include <vector>
 
+#include "bare_node/own_shard.h"
 #include "membership/links.h"
 #include "membership/part.h"
 
@@ -20,7 +21,7 @@ class Claims;
 // the epoch and the slots of a message never mix with those of an older one.
 class PeerRoles : private Part {
  public:
-  PeerRoles(const Parts& parts, Voters& voters, Claims& claims);
+  PeerRoles(const BareParts& parts, Voters& voters, Claims& claims);
 
   bool AwaitsReplacement(const Header& header);
   void ApplyHeader(Link& link, const Header& header);

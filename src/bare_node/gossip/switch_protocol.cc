@@ -14,14 +14,13 @@
 #include "absl/strings/str_cat.h"
 
 #include "bare_node/gossip/switch.h"
-#include "bare_node/own_role.h"
 #include "bare_node/own_shard.h"
 #include "membership/heartbeats.h"
 #include "membership/membership.h"
 #include "membership/outbox.h"
+#include "membership/own_role.h"
 #include "membership/peers.h"
 #include "metadata/bootstrap/seed_dialer.h"
-#include "node/bootstrap_protocol.h"
 
 namespace clusterkit::metadata {
 namespace {
@@ -35,11 +34,11 @@ bool WantsMetadata(const Options& options) { return options.safe_writes || optio
 
 }  // namespace
 
-SwitchProtocol::SwitchProtocol(const Parts& parts, std::optional<VoteLedgerState> ledger,
+SwitchProtocol::SwitchProtocol(const BareParts& parts, std::optional<VoteLedgerState> ledger,
                                const Saved& saved)
     : GossipProtocol(parts, ledger),
       parts_(parts),
-      sealing_(parts, saved),
+      sealing_(parts.lasting, saved),
       stored_(std::move(ledger)) {
   if (!options_.safe_writes) stored_.reset();
 }
@@ -285,7 +284,6 @@ void SwitchProtocol::Control() {
   if (!all && !sealing_.IsOverdue()) return;  // No lease is renewed meanwhile.
   Content next = all ? InForce(*first.content, seals, View().voters().size()) : *first.content;
   next.max_voters = static_cast<uint64_t>(options_.max_voters);
-  next.group = options_.group;
   next.token_base = parts_.process.Clock();
   if (!all || !IsSound(Version{first.cluster, {}, first.voters, std::make_shared<Content>(next)})) {
     next = *first.content;
@@ -385,7 +383,7 @@ void SwitchProtocol::Decide() {
     Control();
     sealed()->Advance();
     sealed()->Flush();
-    return parts_.role.AdvanceDeparture();
+    return AdvanceDeparture();
   }
   ExecuteDeferred();
   GossipProtocol::Decide();
@@ -410,19 +408,9 @@ std::optional<VoteLedgerState> SwitchProtocol::Ledger() const {
   return std::move(state.ledger);
 }
 
-bool SwitchProtocol::HasNothingToSwitch() {
-  if (!parts_.seeds.has_seeds() || sealed() || table_.slots().AssignedCount() > 0) return false;
-  return std::ranges::none_of(View().nodes(), [](const auto& node) {
-    return node->term.value != 0 || node->role == Role::kReplica;
-  });
-}
-
 std::unique_ptr<Protocol> SwitchProtocol::TakeSuccessor() {
   const bool switched = sealed() && sealed()->state().committed->content->decides();
-  if (!switched && shown_ == nullptr) {
-    if (!HasNothingToSwitch()) return nullptr;
-    return std::make_unique<BootstrapProtocol>(parts_, Ledger(), sealing_.ToSave());
-  }
+  if (!switched && shown_ == nullptr) return nullptr;
   Entrance entrance{switched ? Entrance::From::kSwitch : Entrance::From::kPeer, {}, Ledger()};
   Saved& saved = entrance.saved;
   saved.store = switched ? sealing_.store() : *parts_.process.store;
@@ -457,7 +445,7 @@ std::unique_ptr<Protocol> SwitchProtocol::TakeSuccessor() {
     if (!saved.anew && TakesPart(*shown_, table_.self_id()))
       saved.former_storage_id = kInitialStorageId;
   }
-  return std::make_unique<MetadataProtocol>(parts_, std::move(entrance));
+  return std::make_unique<MetadataProtocol>(parts_.lasting, std::move(entrance));
 }
 
 std::optional<ServeLease::Ends> SwitchProtocol::LeaseEnd() {

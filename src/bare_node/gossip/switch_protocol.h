@@ -14,6 +14,7 @@
 #include "absl/container/btree_set.h"
 #include "absl/status/status.h"
 #include "bare_node/gossip/gossip_protocol.h"
+#include "bare_node/own_shard.h"
 #include "metadata/absences.h"
 #include "metadata/bootstrap/sealing.h"
 #include "metadata/refusals.h"
@@ -23,13 +24,12 @@ namespace clusterkit::metadata {
 
 // When all nodes of a cluster with safe writes are ready, and agree on its configuration, the
 // smallest voter makes a first version. Each node that seals the version stops deciding by gossip.
-// A node with seeds that has nothing to switch goes on with the BootstrapProtocol.
 //
 // Releases up to 0.4 could keep in-sync sets in the voters' ledgers. Gossip would elect a copy that
 // lacks safe writes, so a node with such a state is Frozen(), and its seal carries the sets.
 class SwitchProtocol final : public GossipProtocol {
  public:
-  SwitchProtocol(const Parts& parts, std::optional<VoteLedgerState> ledger, const Saved& saved);
+  SwitchProtocol(const BareParts& parts, std::optional<VoteLedgerState> ledger, const Saved& saved);
 
   void OnRestart() override;
   bool Hears(Link& link, const Message& message) override;
@@ -70,7 +70,6 @@ class SwitchProtocol final : public GossipProtocol {
   uint64_t Digest();  // Cached, because each heartbeat under a seal carries the digest.
   void Found();
   void OnSealed();
-  bool HasNothingToSwitch();
   void Control();
   void ExecuteDeferred();
   bool InMinority() const { return parts_.shard.serving.reason() == DownReason::kMinority; }
@@ -82,7 +81,7 @@ class SwitchProtocol final : public GossipProtocol {
   Seal OwnSeal();
   std::optional<VoteLedgerState> Ledger() const;
 
-  const Parts& parts_;
+  const BareParts& parts_;
   Absences absences_{parts_};
   Refusals refusals_{parts_};
   Sealing sealing_;

@@ -10,7 +10,7 @@
 
 namespace clusterkit {
 
-Voters::Voters(const Parts& parts, LeaseGrants& grants, std::optional<VoteLedgerState> ledger)
+Voters::Voters(const BareParts& parts, LeaseGrants& grants, std::optional<VoteLedgerState> ledger)
     : Part(parts),
       detector_(parts.detector),
       outbox_(parts.outbox),

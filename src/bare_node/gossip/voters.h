@@ -10,6 +10,7 @@
 #include "bare_node/gossip/lease_quorum.h"
 #include "bare_node/gossip/vote_ledger.h"
 #include "bare_node/gossip/voter_admission.h"
+#include "bare_node/own_shard.h"
 #include "clusterkit/failover_coordinator.h"
 #include "clusterkit/node_status.h"
 #include "membership/part.h"
@@ -21,7 +22,7 @@ class LeaseGrants;
 // Voters owns the engines that count voters.
 class Voters : private Part {
  public:
-  Voters(const Parts& parts, LeaseGrants& grants, std::optional<VoteLedgerState> ledger);
+  Voters(const BareParts& parts, LeaseGrants& grants, std::optional<VoteLedgerState> ledger);
 
   void Follow();
   void Count();

@@ -9,7 +9,6 @@
 #include "absl/container/btree_map.h"
 #include "absl/container/btree_set.h"
 #include "absl/strings/str_cat.h"
-#include "base/member_tags.h"
 #include "clusterkit/describe.h"
 #include "metadata/bootstrap/arbitration.h"
 #include "metadata/bootstrap/carry_over.h"
@@ -70,7 +69,7 @@ void SlotAssigner::Advance(HeardFrom reached, Proposal& proposal) {
   std::erase_if(heard, [&](const Report* report) {
     const KnownNode* node = table_.Find(report->id.node);
     return !report->owner->Holds(content.ShardOf(report->id.node)->term) || report->departs ||
-           (node != nullptr && Yields(node->details));
+           (node != nullptr && node->job.yields);
   });
   ChoosePartitions(reached, content);
   RevokeStrays(heard, proposal);
@@ -122,7 +121,7 @@ void SlotAssigner::Seize(const NodeId& member, const char* why, HeardFrom reache
 
 Partitions SlotAssigner::PartitionsOf(const NodeId& member) const {
   const KnownNode* node = table_.Find(member);
-  return node != nullptr ? Partitions::ToldIn(node->details) : Partitions();
+  return node != nullptr ? Partitions(node->job.partitions) : Partitions();
 }
 
 // The most common number wins, so one member with a wrong flag changes nothing, and a rollout can
@@ -132,10 +131,10 @@ void SlotAssigner::ChoosePartitions(HeardFrom reached, const Content& content) {
   for (const Member& member : content.members) {
     const NodeId& id = member.id.node;
     const KnownNode* node = table_.Find(id);
-    if (node == nullptr || health_.HasFailed(id) || Yields(node->details)) continue;
+    if (node == nullptr || health_.HasFailed(id) || node->job.yields) continue;
     const Report* report = reached(id);
     if (report != nullptr ? report->departs : !node->described) continue;
-    auto& [members, slots] = support[Partitions::ToldIn(node->details).stated()];
+    auto& [members, slots] = support[node->job.partitions];
     ++members;
     slots += content.ShardOf(id)->slots.Count();
   }

@@ -9,8 +9,7 @@ namespace clusterkit::metadata {
 LeaderlessShards::Decision LeaderlessShards::Judge(const Content& content,
                                                    const ShardDescriptor& shard, bool failed,
                                                    HeardFrom heard, Instant now) {
-  const Member& primary = *content.Find(shard.primary);
-  const ReplicaReport* said = ReportOf(primary, heard);
+  const ReplicaReport* said = ReportOf(shard.primary_id(), heard);
   const bool gives_up = said != nullptr && said->gives_up == shard.term;
   const bool unelected = said != nullptr && said->progress_term && shard.term == Epoch();
   if (said != nullptr && !gives_up && !unelected &&
@@ -18,7 +17,7 @@ LeaderlessShards::Decision LeaderlessShards::Judge(const Content& content,
     vacant_.erase(shard.id);
     return {};
   }
-  const bool unopened = said == nullptr && heard(NodeOf(primary)) != nullptr;
+  const bool unopened = said == nullptr && heard(shard.primary) != nullptr;
   const bool unable = failed || gives_up || (unopened && !shard.in_sync.open());
   const Successor successor =
       Choose(content, shard, gives_up ? said->successors : std::vector<NodeId>(), heard, now);
@@ -33,7 +32,7 @@ LeaderlessShards::Decision LeaderlessShards::Judge(const Content& content,
 
   Decision decision;
   const bool steps_down = gives_up && !said->successors.empty();
-  if (steps_down) back_offs_.Begin(NodeOf(primary), now);
+  if (steps_down) back_offs_.Begin(shard.primary, now);
   // Any candidate has all safe writes. The freshest also has the most fast ones.
   const absl::Duration for_freshest = successor.final ? absl::ZeroDuration() : options_.RankUnit();
   if (leaderless.waited < (unable ? for_freshest : Timeout(shard))) return decision;
@@ -46,9 +45,9 @@ LeaderlessShards::Decision LeaderlessShards::Judge(const Content& content,
   decision.stalled = !unable;
   // A primary that steps down has had its turn, too, or two nodes could pass the shard to and fro.
   if (unable && !steps_down) return decision;
-  back_offs_.Begin(NodeOf(primary), now);
+  back_offs_.Begin(shard.primary, now);
   std::vector<Loss>& losses = losses_[shard.id];
-  losses.insert(losses.begin(), {NodeOf(primary), now});
+  losses.insert(losses.begin(), {shard.primary, now});
   if (losses.size() > kMaxCopies) losses.pop_back();
   return decision;
 }
@@ -57,9 +56,7 @@ absl::Duration LeaderlessShards::Timeout(const ShardDescriptor& shard) const {
   // A new shard opens its state machines first, and has no client that waits.
   if (shard.in_sync.open()) return options_.node_timeout;
   const auto losses = losses_.find(shard.id);
-  const auto of_other = [&](const Loss& loss) {
-    return loss.node != ReplicaAt(shard.primary, shard.id);
-  };
+  const auto of_other = [&](const Loss& loss) { return loss.node != shard.primary; };
   // A node that placement tries again has earned no longer timeout by its own last failures.
   std::span<const Loss> lost;
   if (losses != losses_.end()) lost = losses->second;

@@ -20,14 +20,14 @@ constexpr int kShardsPerNode = 2;
 
 int64_t CountLedBy(const NodeId& node, const Content& content) {
   return std::ranges::count_if(content.shards, [&](const ShardDescriptor& shard) {
-    return shard.primary == ReplicaAt(node, shard.id);
+    return shard.hosted && shard.primary == node;
   });
 }
 
 }  // namespace
 
-const ReplicaReport* ReportOf(const Member& replica, HeardFrom heard) {
-  const Report* report = heard(NodeOf(replica));
+const ReplicaReport* ReportOf(const ReplicaId& replica, HeardFrom heard) {
+  const Report* report = heard(replica.node);
   if (report == nullptr || report->hosting == nullptr) return nullptr;
   const std::vector<ReplicaReport>& replicas = report->hosting->replicas;
   const auto found = std::ranges::lower_bound(replicas, replica.shard, {}, &ReplicaReport::shard);
@@ -45,25 +45,25 @@ Successor ChooseSuccessor(const Content& content, const ShardDescriptor& shard,
                           const std::vector<NodeId>& among, HeardFrom heard) {
   Successor successor;
   SuccessorRank first;
-  for (const Member& member : content.hosted) {
-    const NodeId& id = member.id.node;
-    if (member.shard != shard.id || id == shard.primary) continue;
+  for (const Replica& candidate : content.ReplicasOf(shard.id)) {
+    const NodeId& id = candidate.id.node;
+    if (id == shard.primary) continue;
     if (!among.empty() && !std::ranges::contains(among, id)) continue;
-    const ReplicaReport* replica = ReportOf(member, heard);
+    const ReplicaReport* replica = ReportOf(candidate.id, heard);
     if (replica == nullptr || replica->copy == 0) continue;
     // A shard without a set has had no safe write, so it may begin anew without data.
     if (!shard.in_sync.open() && !(replica->synced && shard.in_sync.Admits({id, replica->copy})))
       continue;
     // A recovery has emptied the set of a shard that does have data.
     if (!replica->synced && shard.in_sync.tainted && content.HasData(shard)) continue;
-    const Report& report = *heard(NodeOf(member));
+    const Report& report = *heard(id);
     successor.final = successor.final && !replica->linked;
     const SuccessorRank rank{.synced = replica->synced,
                              .agrees = !replica->differs,
                              .receives = replica->linked,
                              .history = replica->history,
                              .offset = replica->offset,
-                             .stays = !member.leaving && WantsPrimaries(report, content),
+                             .stays = !candidate.leaving && WantsPrimaries(report, content),
                              .preferred = !report.hosting->standby,
                              .primaries = CountLedBy(report.id.node, content),
                              .id = id};
@@ -81,22 +81,21 @@ std::vector<placement::Shard> ShardsToPlace(const Content& content, HeardFrom he
   using State = placement::Copy::State;
   absl::btree_map<ShardId, placement::Shard> shards;
   absl::btree_set<ShardId> measured;
-  for (const Member& member : content.hosted) {
-    const ShardDescriptor& descriptor = *content.Find(member.shard);
-    if (member.leaving || !content.HasData(descriptor)) continue;
+  for (const Replica& replica : content.hosted) {
+    const ShardDescriptor& descriptor = *content.Find(replica.id.shard);
+    if (replica.leaving || !content.HasData(descriptor)) continue;
     placement::Shard& shard = shards[descriptor.id];
-    const NodeId node = NodeOf(member);
-    const bool leads = member.id.node == descriptor.primary;
-    const bool named =
-        !descriptor.in_sync.open() && descriptor.in_sync.AdmitsCopyAt(member.id.node);
-    const State other = member.filling ? State::kFilling : State::kBehind;
-    const ReplicaReport* report = ReportOf(member, heard);
+    const NodeId& node = replica.id.node;
+    const bool leads = node == descriptor.primary;
+    const bool named = !descriptor.in_sync.open() && descriptor.in_sync.AdmitsCopyAt(node);
+    const State other = replica.filling ? State::kFilling : State::kBehind;
+    const ReplicaReport* report = ReportOf(replica.id, heard);
     // A far copy enters no in-sync set that can spare it, so no step may wait for that.
     const bool follows =
         content.IsFar(node) && report != nullptr && report->synced && report->linked;
     shard.copies.push_back(
         {node, leads || named || (follows && far_counts) ? State::kInSync : other});
-    if (member.id.node == descriptor.successor) shard.successor = node;
+    if (node == descriptor.successor) shard.successor = node;
     if (node == descriptor.outgoing) shard.outgoing = node;
     // The primary's size and load count. While these are unknown, those of any replica do.
     if (report != nullptr && (leads || shard.bytes == 0))
@@ -182,11 +181,11 @@ placement::Step Begin(placement::Step step, Proposal& proposal, Rng& rng) {
                            proposal.Edit().Find(shard)->outgoing = add.replaces.value_or(NodeId());
                          },
                          [&](const placement::RemoveCopy& remove) {
-                           proposal.Edit().Find(ReplicaAt(remove.node, shard))->leaving = true;
+                           proposal.Edit().hosted.Find(ReplicaId{remove.node, shard})->leaving =
+                               true;
                          },
                          [&](const placement::HandOver& hand_over) {
-                           proposal.Edit().Find(shard)->successor =
-                               ReplicaAt(hand_over.node, shard);
+                           proposal.Edit().Find(shard)->successor = hand_over.node;
                          },
                          [&](const placement::Split& split) {
                            if (proposal.content().hosted.size() + split.nodes.size() > kMaxHosted)

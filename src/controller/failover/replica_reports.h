@@ -22,7 +22,7 @@ namespace clusterkit::metadata {
 using HeardFrom = absl::FunctionRef<const Report*(const NodeId& node)>;
 
 // Null: the node is not heard, or has not opened that replica yet.
-const ReplicaReport* ReportOf(const Member& replica, HeardFrom heard);
+const ReplicaReport* ReportOf(const ReplicaId& replica, HeardFrom heard);
 
 // What the controller has against a node that it hears. `backs_off`: see health::BackOffs.
 health::Evidence EvidenceIn(const Report& report, const Content& content, bool backs_off);

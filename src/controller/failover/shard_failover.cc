@@ -45,8 +45,8 @@ std::vector<ShardId> ShardFailover::ShardsToLookAt(const Content& content) {
     const auto changed = [&](const ShardDescriptor* was, const ShardDescriptor* is) {
       shards.insert((is != nullptr ? is : was)->id);
     };
-    const auto moved = [&](const Member* was, const Member* is) {
-      shards.insert((is != nullptr ? is : was)->shard);
+    const auto moved = [&](const Replica* was, const Replica* is) {
+      shards.insert((is != nullptr ? is : was)->id.shard);
     };
     content.shards.ForEachChange(seen->shards, changed);
     content.hosted.ForEachChange(seen->hosted, moved);
@@ -55,27 +55,24 @@ std::vector<ShardId> ShardFailover::ShardsToLookAt(const Content& content) {
   std::vector<ShardId> hosted;
   for (const ShardId& shard : shards) {
     const ShardDescriptor* descriptor = content.Find(shard);
-    if (descriptor != nullptr && content.IsHosted(descriptor->primary)) hosted.push_back(shard);
+    if (descriptor != nullptr && descriptor->hosted) hosted.push_back(shard);
   }
   return hosted;
 }
 
 void ShardFailover::ApplyRequests(const ShardId& shard, HeardFrom heard, Proposal& proposal) {
   const Content& content = proposal.content();
-  const Member& primary = *content.Find(content.Find(shard)->primary);
+  const ReplicaId primary = content.Find(shard)->primary_id();
   const ReplicaReport* replica = ReportOf(primary, heard);
   if (replica == nullptr) return;
-  Report sender;
-  sender.id = primary.id;
-  sender.process = heard(NodeOf(primary))->process;
-  if (replica->in_sync) proposal.SetInSync(sender, *replica->in_sync);
+  if (replica->in_sync)
+    proposal.SetInSync(primary, heard(primary.node)->process, *replica->in_sync);
   if (replica->taken != nullptr) proposal.Claim(shard, *replica->taken);
   if (!replica->elect) return;
   // Either the primary's own place, or its consent to a successor.
   ElectRequest request = *replica->elect;
-  const Member* candidate = content.Find(request.candidate);
-  if (candidate == nullptr || candidate->shard != shard) return;
-  const Report* report = heard(NodeOf(*candidate));
+  if (!content.Has({request.candidate, shard})) return;
+  const Report* report = heard(request.candidate);
   if (report == nullptr) return;
   request.process = report->process;
   request.anyway = false;
@@ -84,14 +81,14 @@ void ShardFailover::ApplyRequests(const ShardId& shard, HeardFrom heard, Proposa
                                request.rests_on == descriptor.term &&
                                !descriptor.successor.IsZero();
   // A primary on probation is probably at fault itself, and must not run out of successors.
-  if (handover_failed && !content.IsOnProbation(NodeOf(primary)))
-    health_.BackOff(ReplicaAt(descriptor.successor, shard));
-  proposal.Elect(request);
+  if (handover_failed && !content.IsOnProbation(primary.node))
+    health_.BackOff(descriptor.successor);
+  proposal.Elect(shard, request);
 }
 
 void ShardFailover::FailOver(const ShardId& shard, HeardFrom heard, Proposal& proposal) {
   const ShardDescriptor& descriptor = *proposal.content().Find(shard);
-  const NodeId node = ReplicaAt(descriptor.primary, shard);
+  const NodeId node = descriptor.primary;
   const LeaderlessShards::Decision decision =
       leaderless_.Judge(proposal.content(), descriptor, health_.HasFailed(node), heard, now_);
   if (!decision.elect) return;
@@ -101,7 +98,7 @@ void ShardFailover::FailOver(const ShardId& shard, HeardFrom heard, Proposal& pr
          absl::StrCat("shard ", shard.ToHex().substr(0, 8), ": the primary at node ",
                       node.ToHex().substr(0, 8), " makes no progress, and is replaced")});
   }
-  proposal.Elect(*decision.elect);
+  proposal.Elect(shard, *decision.elect);
 }
 
 void ShardFailover::WatchSplit(const ShardId& source, HeardFrom heard, Proposal& proposal) {
@@ -109,23 +106,21 @@ void ShardFailover::WatchSplit(const ShardId& source, HeardFrom heard, Proposal&
   const std::optional<NodeId> next =
       stalled_splits_.Judge(content, *content.Find(source), heard, now_);
   if (!next) return;
-  const ShardId target = content.Find(*next)->shard;
-  const auto node_of = [&](const NodeId& replica) {
-    return NodeOf(*content.Find(replica)).ToHex().substr(0, 8);
-  };
-  telemetry_.Tell({RecordEvent::Kind::kMisplaced,
-                   absl::StrCat("shard ", target.ToHex().substr(0, 8), ": node ",
-                                node_of(content.Find(target)->primary), " hands over to node ",
-                                node_of(*next), ", because the split from shard ",
-                                source.ToHex().substr(0, 8), " stands still")});
+  const ShardId target = content.Find(source)->exports.front().to;
+  telemetry_.Tell(
+      {RecordEvent::Kind::kMisplaced,
+       absl::StrCat("shard ", target.ToHex().substr(0, 8), ": node ",
+                    content.Find(target)->primary.ToHex().substr(0, 8), " hands over to node ",
+                    next->ToHex().substr(0, 8), ", because the split from shard ",
+                    source.ToHex().substr(0, 8), " stands still")});
   proposal.Edit().Find(target)->successor = *next;
 }
 
 void ShardFailover::WatchHandOver(const ShardId& shard, HeardFrom heard, Proposal& proposal) {
   const Content& content = proposal.content();
   const ShardDescriptor& descriptor = *content.Find(shard);
-  const auto stays = [&](const NodeId& replica) {
-    const Report* report = heard(NodeOf(*content.Find(replica)));
+  const auto stays = [&](const NodeId& node) {
+    const Report* report = heard(node);
     return report != nullptr && !(report->departs && !report->leaves);
   };
   if (!descriptor.successor.IsZero()) {
@@ -133,7 +128,7 @@ void ShardFailover::WatchHandOver(const ShardId& shard, HeardFrom heard, Proposa
       proposal.Edit().Find(shard)->successor = {};
     return;
   }
-  const Report* report = heard(NodeOf(*content.Find(descriptor.primary)));
+  const Report* report = heard(descriptor.primary);
   if (report == nullptr || descriptor.in_sync.open()) return;
   const bool stops = !stays(descriptor.primary);
   const bool yields = report->hosting != nullptr && report->hosting->yields;
@@ -147,9 +142,9 @@ void ShardFailover::WatchHandOver(const ShardId& shard, HeardFrom heard, Proposa
   const std::optional<ElectRequest> best = ChooseSuccessor(content, descriptor, {}, fit).best;
   if (!best) return;
   // Two nodes that yield must not pass a primary back and forth.
-  const Member& transferee = *content.Find(best->candidate);
+  const Replica& transferee = *content.hosted.Find(ReplicaId{best->candidate, shard});
   if (stops ? stays(best->candidate)
-            : !transferee.leaving && WantsPrimaries(*heard(NodeOf(transferee)), content))
+            : !transferee.leaving && WantsPrimaries(*heard(best->candidate), content))
     proposal.Edit().Find(shard)->successor = best->candidate;
 }
 

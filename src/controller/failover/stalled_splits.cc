@@ -7,8 +7,8 @@ namespace clusterkit::metadata {
 namespace {
 
 // A primary cannot if it is handing over already, or if LeaderlessShards is about to replace it.
-bool CanHandOver(const Content& content, const ShardDescriptor& shard, HeardFrom heard) {
-  const ReplicaReport* said = ReportOf(*content.Find(shard.primary), heard);
+bool CanHandOver(const ShardDescriptor& shard, HeardFrom heard) {
+  const ReplicaReport* said = ReportOf(shard.primary_id(), heard);
   return said != nullptr && said->progress_term.value_or(shard.term) == shard.term &&
          shard.successor.IsZero() && !shard.in_sync.open();
 }
@@ -17,12 +17,12 @@ bool CanHandOver(const Content& content, const ShardDescriptor& shard, HeardFrom
 
 std::optional<NodeId> StalledSplits::Judge(const Content& content, const ShardDescriptor& source,
                                            HeardFrom heard, Instant now) {
-  const ReplicaReport* said = ReportOf(*content.Find(source.primary), heard);
+  const ReplicaReport* said = ReportOf(source.primary_id(), heard);
   if (said == nullptr || source.exports.empty() || source.term == Epoch() ||
       said->awaits_target != source.term)
     return std::nullopt;
   const ShardDescriptor* target = content.Find(source.exports.front().to);
-  if (target == nullptr || !CanHandOver(content, *target, heard)) return std::nullopt;
+  if (target == nullptr || !CanHandOver(*target, heard)) return std::nullopt;
 
   Stall& stall = stalls_[target->id];
   if (stall.claimed != target->slots.Count()) stall = {.claimed = target->slots.Count()};
@@ -56,7 +56,7 @@ std::optional<NodeId> StalledSplits::ChooseUntried(const Content& content,
     // A node that the controller does not hear itself may still be the one that the source reaches.
     const bool fits = report != nullptr && !report->departs &&
                       (report->hosting == nullptr || !report->hosting->yields) &&
-                      !std::ranges::contains(tried, ReplicaAt(node, target.id));
+                      !std::ranges::contains(tried, node);
     return fits ? report : nullptr;
   };
   std::optional<ElectRequest> best = ChooseSuccessor(content, target, {}, untried).best;

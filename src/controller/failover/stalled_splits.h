@@ -26,7 +26,7 @@ class StalledSplits {
  public:
   explicit StalledSplits(const Options& options) : options_(options) {}  // Outlives this.
 
-  // Returns the replica to which the target of the split of `source` is to hand over now, if any.
+  // Returns the node to which the target of the split of `source` is to hand over now, if any.
   // Call it at each look of the controller, at least for the shards whose primaries are stalled.
   std::optional<NodeId> Judge(const Content& content, const ShardDescriptor& source,
                               HeardFrom heard, Instant now);
@@ -45,7 +45,7 @@ class StalledSplits {
     int claimed = 0;
     Turn turn = {};
     uint64_t handovers = 0;
-    std::vector<NodeId> tried = {};  // Replicas of the target.
+    std::vector<NodeId> tried = {};  // Nodes with a replica of the target.
   };
 
   static std::optional<NodeId> ChooseUntried(const Content& content, const ShardDescriptor& target,

@@ -7,7 +7,6 @@
 #include <utility>
 #include <vector>
 
-#include "absl/strings/numbers.h"
 #include "absl/strings/str_cat.h"
 #include "clusterkit/describe.h"
 #include "metadata/pace.h"
@@ -48,21 +47,18 @@ void PlacementDriver::Advance(const HostReport& own, const std::vector<ShardId>&
 void PlacementDriver::EvictLeavers(const std::vector<ShardId>& shards, HeardFrom heard,
                                    Proposal& proposal) {
   const Content& content = proposal.content();
-  absl::btree_set<NodeId> leavers;
+  std::vector<ReplicaId> leavers;
   for (const ShardId& shard : shards) {
     const ShardDescriptor& descriptor = *content.Find(shard);
     const bool has_data = content.HasData(descriptor);
-    for (const NodeId& node : metadata_.index().NodesOf(shard)) {
-      const Member* member = content.hosted.Find(ReplicaAt(node, shard));
-      if (member == nullptr) continue;
+    for (const Replica& replica : content.ReplicasOf(shard)) {
       const bool needed =
-          !descriptor.in_sync.open() && descriptor.in_sync.AdmitsCopyAt(member->id.node);
-      const bool led =
-          member->leaving && ReportOf(*content.Find(descriptor.primary), heard) != nullptr;
-      if (!has_data || (led && !needed)) leavers.insert(member->id.node);
+          !descriptor.in_sync.open() && descriptor.in_sync.AdmitsCopyAt(replica.id.node);
+      const bool led = replica.leaving && ReportOf(descriptor.primary_id(), heard) != nullptr;
+      if (!has_data || (led && !needed)) leavers.push_back(replica.id);
     }
   }
-  for (const NodeId& replica : leavers) proposal.Evict(replica);
+  for (const ReplicaId& replica : leavers) proposal.Evict(replica);
 }
 
 void PlacementDriver::AgreeOnCopies(const HostReport& own, HeardFrom heard, Proposal& proposal) {
@@ -85,13 +81,11 @@ void PlacementDriver::FollowPause(HeardFrom heard, Proposal& proposal) {
   if (std::ranges::any_of(proposal.content().members, asks)) proposal.Edit().paused = other;
 }
 
-absl::btree_set<std::string> PlacementDriver::NamedBackups(const Content& content) const {
-  absl::btree_set<std::string> named;
+absl::btree_set<uint64_t> PlacementDriver::NamedBackups(const Content& content) const {
+  absl::btree_set<uint64_t> named;
   for (const Member& member : content.members) {
     const KnownNode* node = table_.Find(member.id.node);
-    if (node == nullptr) continue;
-    const auto backup = node->details.metadata.find(kInitialDataKey);
-    if (backup != node->details.metadata.end()) named.insert(backup->second);
+    if (node != nullptr && node->job.backup) named.insert(*node->job.backup);
   }
   return named;
 }
@@ -103,11 +97,9 @@ void PlacementDriver::NoteBackup(Proposal& proposal) const {
     return shard.backup || shard.in_sync.term != Epoch() || shard.in_sync.tainted;
   };
   if (!options_.safe_writes || std::ranges::any_of(proposal.content().shards, is_settled)) return;
-  const absl::btree_set<std::string> named = NamedBackups(proposal.content());
-  uint64_t backup = 0;
-  if (named.size() != 1 || !absl::SimpleAtoi(*named.begin(), &backup) ||
-      proposal.content().Owned().Count() < kSlotCount)
-    return;
+  const absl::btree_set<uint64_t> named = NamedBackups(proposal.content());
+  const uint64_t backup = named.size() == 1 ? *named.begin() : 0;
+  if (backup == 0 || proposal.content().Owned().Count() < kSlotCount) return;
   for (ShardDescriptor& shard : proposal.Edit().shards) {
     if (!shard.slots.Empty()) shard.backup = backup;
   }
@@ -120,7 +112,7 @@ void PlacementDriver::Found(const HostReport& own, HeardFrom heard, Proposal& pr
   if (content.HasOneShardEach()) return;
   SlotSet slots;
   for (const ShardDescriptor& descriptor : content.shards) {
-    if (!content.IsHosted(descriptor.primary)) slots.Add(descriptor.slots);
+    if (!descriptor.hosted) slots.Add(descriptor.slots);
   }
   const auto is_ready = [&](const Member& member) {
     const Report* report = heard(member.id.node);
@@ -140,7 +132,7 @@ void PlacementDriver::Found(const HostReport& own, HeardFrom heard, Proposal& pr
   std::optional<uint64_t> backup;
   if (NamedBackups(content).empty()) backup = 0;
   for (ShardDescriptor& descriptor : proposal.Edit().shards) {
-    if (descriptor.backup && !proposal.content().IsHosted(descriptor.primary))
+    if (descriptor.backup && !descriptor.hosted)
       backup = std::exchange(descriptor.backup, std::nullopt);
   }
   proposal.Assign(*shards);
@@ -171,7 +163,7 @@ bool PlacementDriver::IsNeeded(const NodeId& node, health::Condition condition,
                                                                                   : nullptr;
   };
   return std::ranges::any_of(content.shards, [&](const ShardDescriptor& shard) {
-    return shard.primary == ReplicaAt(node, shard.id) &&
+    return shard.hosted && shard.primary == node &&
            (condition == health::Condition::kSlow ||
             !ChooseSuccessor(content, shard, {}, fit).best);
   });

@@ -96,7 +96,7 @@ class PlacementDriver : private Part {
   void FollowPause(HeardFrom heard, Proposal& proposal);
   void AgreeOnCopies(const HostReport& own, HeardFrom heard, Proposal& proposal);
   // What the members say of their initial data, without repetitions.
-  absl::btree_set<std::string> NamedBackups(const Content& content) const;
+  absl::btree_set<uint64_t> NamedBackups(const Content& content) const;
   void Found(const HostReport& own, HeardFrom heard, Proposal& proposal);
   void Place(const HostReport& own, HeardFrom heard, Proposal& proposal);
   // Whether placement must use the node although it is slow or isolated.

@@ -7,6 +7,7 @@
 #include "absl/strings/str_cat.h"
 #include "base/printable.h"
 #include "clusterkit/failure_detector.h"
+#include "membership/own_departure.h"
 #include "metadata/bootstrap/arbitration.h"
 #include "metadata/bootstrap/carry_over.h"
 #include "metadata/bootstrap/seed_dialer.h"
@@ -56,7 +57,7 @@ void ClusterChoice::OnOtherCluster(const SeedGreeting& other, const std::string&
   // left for which members of the younger one could still be yielding.
   const bool has_stopped = now_ - at_work_at_ >= 2 * options_.node_timeout;
   if (other.leased && (elder || has_stopped)) {
-    if (parts_.shard.handover.goes()) return GiveUpLease(host);
+    if (parts_.departure.goes()) return GiveUpLease(host);
     CarryOver carry_over = Known();
     // A later generation of this group, or an arbiter's takeover, is no second group.
     carry_over.yielded =
@@ -84,7 +85,7 @@ void ClusterChoice::OnOtherCluster(const SeedGreeting& other, const std::string&
 // for a whole release timeout, which may be minutes.
 void ClusterChoice::GiveUpLease(const std::string& host) {
   if (std::exchange(outranked_, true)) return;
-  parts_.shard.serving.Revoke();
+  serving_.Revoke();
   telemetry_.Tell(
       {RecordEvent::Kind::kOtherCluster,
        absl::StrCat("this node is leaving, and owns no slots from now on because the group at ",
@@ -153,7 +154,7 @@ void ClusterChoice::Advance() {
                                        "the one that you do not want, and empty their disks")});
   }
   if (!options_.group) return;
-  outranked_ = outranked_ && parts_.shard.handover.goes();
+  outranked_ = outranked_ && parts_.departure.goes();
   if (MayBeAtWork()) at_work_at_ = now_;
   if (parts_.arbitration.enabled()) AskArbiter();
 }
@@ -166,14 +167,13 @@ void ClusterChoice::AskArbiter() {
   };
   const bool lacks_mandate = now_ >= LeaseLimit();
   // A lease from before this version would cover tokens above the arbiter's ceiling.
-  if (lacks_mandate && now_ < parts_.shard.serving.grant_lease()->until())
-    parts_.shard.serving.Revoke();
+  if (lacks_mandate && now_ < serving_.grant_lease()->until()) serving_.Revoke();
   const std::optional<NodeId> controller = metadata_.raft_driver().raft().controller();
   arbitration.Advance(
       {.cluster = metadata_.applied().cluster,
        .backed = now_ < leases_.ends().serve && controller,
        .controls = controller == table_.self_id(),
-       .departs = parts_.shard.handover.goes(),
+       .departs = parts_.departure.goes(),
        .mixed = lacks_mandate && std::ranges::any_of(metadata_.content().members, lacks_arbiter),
        .known = Known(),
        .generation = metadata_.content().generation.count,
@@ -190,7 +190,7 @@ CarryOver ClusterChoice::Known() const {
 
 // To start over would call a departure off.
 void ClusterChoice::Leave(FreshStart start) {
-  if (fresh_start_ || parts_.shard.handover.goes()) return;
+  if (fresh_start_ || parts_.departure.goes()) return;
   const std::optional<CarryOver>& earlier = metadata_.carry_over();
   start.carry_over = Combine(earlier, *start.carry_over);
   // What stems from two groups is news to each of them.

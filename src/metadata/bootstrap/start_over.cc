@@ -1,6 +1,6 @@
 #include "metadata/bootstrap/start_over.h"
 
-#include "bare_node/own_role.h"
+#include "membership/own_role.h"
 #include "membership/peers.h"
 #include "membership/telemetry.h"
 #include "metadata/bootstrap/seed_dialer.h"
@@ -13,7 +13,6 @@ void StartOver(const Parts& parts, const FreshStart& start) {
   parts.peers.Disconnect();
   parts.peers.RemoveAll();
   parts.role.Reset(parts.process.options.group ? ResetMode::kHard : ResetMode::kSoft, [] {});
-  parts.process.owner = nullptr;
   parts.seeds.StartOver(start.shunned);
 }
 

@@ -20,6 +20,9 @@ struct NodeInternals {
   static std::shared_ptr<const TokenTable> Tokens(const Node& node);
   // The node checks all its invariants after each input, which takes time.
   static void CheckThoroughly(Node& node);
+  // See NodeCore for these two.
+  static void BecomeServiceNode(Node& node);
+  static absl::Status Announce(Node& node, const JobDetails& details);
   // A service tells of its replicas.
   static void ReportHosting(Node& node, std::shared_ptr<const metadata::HostReport> report);
   // The host tells where its seeds lead, and what its arbiter has answered.

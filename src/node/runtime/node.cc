@@ -21,7 +21,7 @@
 #include "clusterkit/placement.h"
 #include "group/group_member.h"
 #include "group/member_access.h"
-#include "node/node_core.h"
+#include "node/core/node_core.h"
 #include "node/runtime/internals.h"
 #include "node/runtime/pump.h"
 
@@ -177,6 +177,7 @@ class Node::Impl final : public Transport::Handler, public Pump::Source {
     GroupMember::Ports ports{
         node, *deps_.loop,
         [this](auto report) { core_->ReportOwner(std::move(report), deps_.loop->Now()); },
+        [this](const JobDetails& details) { return core_->Announce(details, deps_.loop->Now()); },
         [this](std::string text) { pump_->Warn(std::move(text)); },
         [loop = deps_.loop, weak = std::weak_ptr(pump_)] {
           loop->Post([weak] {
@@ -251,7 +252,6 @@ class Node::Impl final : public Transport::Handler, public Pump::Source {
     return link;
   }
   absl::Status Reconfigure(Options options) {
-    if (member_ != nullptr) member_->PutTags(options.details);
     return Command([&](NodeCore& core, Instant now) {
       CLUSTERKIT_RETURN_IF_ERROR(options.Validate());
       CLUSTERKIT_RETURN_IF_ERROR(deps_.dialect->OnOptions(options));
@@ -461,6 +461,15 @@ void Node::ReportSlotsTransferred(uint64_t number, const SlotSet& slots) {
 std::shared_ptr<const TokenTable> NodeInternals::Tokens(const Node& node) {
   return node.impl_->tokens();
 }
+void NodeInternals::BecomeServiceNode(Node& node) {
+  node.impl_->Report([](NodeCore& core, Instant now) { core.BecomeServiceNode(now); });
+}
+
+absl::Status NodeInternals::Announce(Node& node, const JobDetails& details) {
+  return node.impl_->Command(
+      [&](NodeCore& core, Instant now) { return core.Announce(details, now); });
+}
+
 void NodeInternals::ReportHosting(Node& node, std::shared_ptr<const metadata::HostReport> report) {
   node.impl_->Report(
       [&](NodeCore& core, Instant now) { core.ReportHosting(std::move(report), now); });

@@ -27,7 +27,7 @@
 #include "clusterkit/trace.h"
 #include "clusterkit/transport.h"
 #include "membership/ready.h"
-#include "node/node_core.h"
+#include "node/core/node_core.h"
 
 namespace clusterkit {
 

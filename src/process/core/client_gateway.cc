@@ -266,14 +266,6 @@ client::Answer ClientGateway::NameOwner(const client::Request& request) const {
             client::FormatOwner({self.client, self.id, *token, self.details.metadata})};
   }
   const NodeView* owner = view->OwnerOf(slot);
-  const metadata::Hosting* hosting =
-      view->record() != nullptr ? view->record()->hosting.get() : nullptr;
-  if (owner == nullptr && hosting != nullptr) {
-    for (const metadata::ShardDescriptor& shard : hosting->version->content->shards) {
-      if (shard.slots.Contains(slot))
-        owner = view->Find(metadata::ReplicaAt(shard.primary, shard.id));
-    }
-  }
   if (owner == nullptr || owner == &self || owner->health == Health::kFail)
     return {request.number, AnswerKind::kRefused, "the slot has no owner at present"};
   return {request.number, AnswerKind::kElsewhere, "", owner->client};

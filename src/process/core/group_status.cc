@@ -6,7 +6,6 @@
 #include <string>
 #include <vector>
 
-#include "base/member_tags.h"
 #include "base/status_macros.h"
 #include "group/token_table.h"
 #include "metadata/hosting.h"
@@ -25,12 +24,12 @@ const metadata::Hosting* HostingIn(const ClusterView& view) {
 SlotSet SlotsToRelease(const Node& node, const ClusterView& view) {
   const metadata::Hosting* hosting = HostingIn(view);
   if (hosting == nullptr) return {};
-  const NodeDetails& details = node.options().details;
-  if (hosting->departure || node.group().yields() || Yields(details))
+  const JobDetails& job = view.self().job;
+  if (hosting->departure || node.group().yields() || job.yields)
     return SlotSet::Of({SlotId{0}, SlotId{kSlotCount - 1}});
   const metadata::ShardDescriptor* shard = hosting->version->content->ShardOf(view.self().id);
   if (shard == nullptr || !shard->revocation) return {};
-  const Partitions partitions = Partitions::ToldIn(details);
+  const Partitions partitions(job.partitions);
   return partitions.SlotsOf(partitions.Touching(shard->revocation->slots));
 }
 
@@ -38,8 +37,8 @@ SlotSet SlotsToRelease(const Node& node, const ClusterView& view) {
 void PutMember(const NodeView& node, const metadata::Content* content,
                admin::Overview::Member& member) {
   member.set_heard(node.linked);
-  member.set_partitions(static_cast<uint32_t>(Partitions::ToldIn(node.details).stated()));
-  member.set_yields(Yields(node.details));
+  member.set_partitions(static_cast<uint32_t>(node.job.partitions));
+  member.set_yields(node.job.yields);
   const metadata::ShardDescriptor* shard = content != nullptr ? content->ShardOf(node.id) : nullptr;
   member.set_joins(shard == nullptr);
   if (shard == nullptr || shard->slots.Empty()) return;
@@ -137,7 +136,6 @@ absl::StatusOr<v1::OwnerDetails> DescribeOwner(const Node& node,
   v1::OwnerDetails details;
   details.set_token(node.TokenFor(slot).value_or(0));
   for (const auto& [key, value] : owner->details.metadata) {
-    if (IsInternalTag(key)) continue;
     v1::OwnerDetails::Pair& pair = *details.add_metadata();
     pair.set_key(key);
     pair.set_value(value);

@@ -283,7 +283,7 @@ absl::Status Operations::PlanRecovery(v1::Losses& losses) {
 absl::Status Operations::Recover(const v1::Losses& accepted) {
   CLUSTERKIT_ASSIGN_OR_RETURN(const RecoveryPlan plan, PlanHavingHeardAll(node_));
   if (LossesOf(plan).SerializeAsString() != accepted.SerializeAsString()) {
-    return absl::FailedPreconditionError("the cluster has changed since the plan: run it again");
+    return absl::AbortedError("the cluster has changed since the plan: run it again");
   }
   CLUSTERKIT_RETURN_IF_ERROR(node_.Recover(plan));
   Tell(absl::StrCat("has begun a recovery: ", Describe(plan)));

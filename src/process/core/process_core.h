@@ -43,8 +43,8 @@ class ProcessCore final {
   // See Server::Stop.
   void Stop();
   void OnEvent(const Event& event, Instant now);
-  // A service's node has a role and slots of its own only for a moment of the bootstrap, and no
-  // later event takes those back. So the program and the log must not hear of them.
+  // The events of roles and slots tell of a shard that a service's node has only for a moment of
+  // the bootstrap, or repeat what placement tells. So the program and the log do not hear of them.
   bool Misleads(const Event& event) const;
 
   bool failed() const { return halted_ || failed_; }

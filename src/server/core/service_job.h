@@ -1,4 +1,9 @@
-// The job of a process that is a node of a replicated service.
+// A server: the process of one node of a replicated service.
+//
+// All that a Server has in common with a Group is in process/. This folder adds what only data
+// needs: a Service, threads for its state machines, the watch on calls that take long, and the
+// restore from a backup. ServiceJob connects the Service to the process. It does no I/O, so the
+// simulator runs it too.
 
 #ifndef CLUSTERKIT_SERVER_CORE_SERVICE_JOB_H_
 #define CLUSTERKIT_SERVER_CORE_SERVICE_JOB_H_

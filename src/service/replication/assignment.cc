@@ -18,7 +18,6 @@ ShardMembers::Replica ReplicaOf(const NodeId& id, const metadata::ShardDescripto
                                 const ClusterView& view) {
   ShardMembers::Replica replica;
   replica.id = id;
-  replica.process = metadata::ReplicaAt(id, shard.id);
   replica.shard = shard.id;
   replica.term = shard.term;
   if (id == shard.primary) {
@@ -26,7 +25,7 @@ ShardMembers::Replica ReplicaOf(const NodeId& id, const metadata::ShardDescripto
   } else {
     replica.primary = shard.primary;
   }
-  if (const NodeView* node = view.Find(replica.process)) {
+  if (const NodeView* node = view.Find(id)) {
     replica.health = node->health;
     replica.no_failover = node->no_failover;
     replica.zone = ZoneKey(node->details);
@@ -41,19 +40,18 @@ std::vector<ShardAssignment::Relative> RelativesOf(const metadata::ShardDescript
   std::vector<ShardAssignment::Relative> relatives;
   for (const metadata::ShardDescriptor& shard : content.shards) {
     const bool related = &shard == &own || shard.parent == own.id || shard.id == own.parent;
-    if (!related || !content.IsHosted(shard.primary)) continue;
+    if (!related || !shard.hosted) continue;
     const ShardMembers::Replica primary = ReplicaOf(shard.primary, shard, view);
     const Endpoint& at = primary.address;
-    relatives.push_back({shard.id, shard.slots, primary.id,
-                         at.host.empty() ? at : ReplicaAddress(shard.id, at), primary.health});
-  }
-  for (const metadata::Member& member : content.hosted) {
-    const auto found =
-        std::ranges::find(relatives, member.shard, &ShardAssignment::Relative::shard);
-    const NodeView* node = found != relatives.end() ? view.Find(metadata::NodeOf(member)) : nullptr;
-    if (node == nullptr) continue;
-    found->lives = found->lives || node->health != Health::kFail;
-    found->online += node->health == Health::kOnline ? 1 : 0;
+    ShardAssignment::Relative& relative =
+        relatives.emplace_back(shard.id, shard.slots, primary.id,
+                               at.host.empty() ? at : ReplicaAddress(shard.id, at), primary.health);
+    for (const metadata::Replica& replica : content.ReplicasOf(shard.id)) {
+      const NodeView* node = view.Find(replica.id.node);
+      if (node == nullptr) continue;
+      relative.lives = relative.lives || node->health != Health::kFail;
+      relative.online += node->health == Health::kOnline ? 1 : 0;
+    }
   }
   return relatives;
 }
@@ -66,10 +64,9 @@ ShardAssignment ShardAssignment::FromMetadata(std::shared_ptr<const ClusterView>
   const metadata::Content& content = MetadataOf(*view);
   const metadata::ShardDescriptor& own = *content.Find(shard);
   ShardAssignment assigned;
-  assigned.self = ReplicaOf(metadata::ReplicaAt(view->self().id, shard), own, *view);
-  for (const metadata::Member& member : content.hosted) {
-    if (member.shard == shard) assigned.replicas.push_back(ReplicaOf(member.id.node, own, *view));
-  }
+  assigned.self = ReplicaOf(view->self().id, own, *view);
+  for (const metadata::Replica& replica : content.ReplicasOf(shard))
+    assigned.replicas.push_back(ReplicaOf(replica.id.node, own, *view));
   assigned.recorded_min_copies =
       static_cast<int>(std::min<uint64_t>(min_copies, std::max<uint64_t>(own.most_copies, 1)));
   if (assigned.self.role == Role::kPrimary) {
@@ -102,28 +99,16 @@ std::optional<ShardId> ShardAssignment::ShardOf(SlotId slot) const {
 }
 
 std::optional<Endpoint> ShardAssignment::ServerOf(SlotId slot) const {
-  const metadata::Content& content = MetadataOf(*view);
-  const std::optional<ShardId> shard = ShardOf(slot);
-  const metadata::ShardDescriptor* descriptor = shard ? content.Find(*shard) : nullptr;
-  if (descriptor == nullptr) {
-    // Several splits may have passed the slot on while a request was queued here.
-    const auto found =
-        std::ranges::find_if(content.shards, [&](const metadata::ShardDescriptor& other) {
-          return other.slots.Contains(slot) && content.IsHosted(other.primary);
-        });
-    if (found == content.shards.end()) return std::nullopt;
-    descriptor = &*found;
-  }
-  const NodeView* node = view->Find(metadata::ReplicaAt(descriptor->primary, descriptor->id));
-  return node != nullptr ? node->client : Endpoint();
+  const NodeView* owner = view->OwnerOf(slot);
+  return owner != nullptr ? std::optional(owner->client) : std::nullopt;
 }
 
-std::optional<NodeId> ShardAssignment::TargetOf(SlotId slot) const {
-  for (const metadata::Export& entry : exports) {
-    const Relative* target = entry.slots.Contains(slot) ? FindRelative(entry.to) : nullptr;
-    if (target != nullptr) return target->primary;
-  }
-  return std::nullopt;
+bool ShardAssignment::MayClaim(const metadata::ReplicaId& replica, SlotId slot) const {
+  const Relative* target = FindRelative(replica.shard);
+  return target != nullptr && target->primary == replica.node &&
+         std::ranges::any_of(exports, [&](const metadata::Export& entry) {
+           return entry.to == replica.shard && entry.slots.Contains(slot);
+         });
 }
 
 }  // namespace clusterkit

@@ -65,8 +65,8 @@ struct ShardAssignment : ShardMembers {
     return std::ranges::any_of(exports,
                                [slot](const auto& one) { return one.slots.Contains(slot); });
   }
-  // The primary that may claim such a slot.
-  std::optional<NodeId> TargetOf(SlotId slot) const;
+  // Whether the replica is the primary of the shard to which this one exports the slot.
+  bool MayClaim(const metadata::ReplicaId& replica, SlotId slot) const;
 
   // No write waits for another copy.
   bool CommitsAlone() const {

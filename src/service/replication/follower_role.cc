@@ -90,10 +90,7 @@ void FollowerRole::OnMessage(CopyMessage message, size_t bytes) {
     if (records->copies != 0) upstream_->copies = records->copies;
     // A copy that was made since the dispute began may be a copy of the damage, and proves nothing.
     if (records->outvoted && records->copies == trust_.disputed_among) upstream_->outvoted = true;
-    if (records->queue_moved) {
-      const ShardId& shard = context_.control().assignment()->self.shard;
-      context_.lags().OnQueueMovedAt(metadata::ReplicaAt(upstream_->leader, shard), context_.Now());
-    }
+    if (records->queue_moved) context_.lags().OnQueueMovedAt(upstream_->leader, context_.Now());
   }
   if (!upstream_->receiver.Queue(std::move(message), bytes).ok())
     return links_.HangUp(upstream_->link);

@@ -23,10 +23,9 @@ absl::StatusOr<uint64_t> InitialLoad::BackupOfBootstrap(const ServiceContext& co
   const uint64_t own = context.options().initial_data.id;
   const std::shared_ptr<const ClusterView> view = context.node().view();
   for (const auto& node : view->nodes()) {
-    const auto theirs = node->details.metadata.find(metadata::kInitialDataKey);
-    const bool agrees = theirs == node->details.metadata.end()
-                            ? own == 0 || node->health == Health::kFail
-                            : theirs->second == absl::StrCat(own);
+    const std::optional<uint64_t>& theirs = node->job.backup;
+    const bool agrees =
+        theirs ? *theirs == own && own != 0 : own == 0 || node->health == Health::kFail;
     if (agrees) continue;
     return absl::FailedPreconditionError(absl::StrCat(
         "this node does not begin its shard, because it does not have the same backup as ",

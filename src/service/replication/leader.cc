@@ -82,10 +82,9 @@ void Leader::OnConfirm(LinkId link, const ConfirmMessage& confirm) {
   if (confirm.probe != 0)
     sender_.OnProbe(link, confirm.probe, /*leased=*/now < context_.Assignment()->reads_until());
   context_.HearTime(*replica, confirm.time, sender_.ConfirmedAfter(link));
-  const NodeId node = metadata::ReplicaAt(*replica, context_.control().assignment()->self.shard);
   if (const Instant sent = sender_.ConfirmedAfter(link); sent <= now)
-    context_.lags().OnRoundTrip(node, now - sent);
-  if (confirm.held) context_.lags().Excuse(node, now);
+    context_.lags().OnRoundTrip(*replica, now - sent);
+  if (confirm.held) context_.lags().Excuse(*replica, now);
   copy_.machine().LatchError(copy_.machine().failed().Judge(confirm.succeeded));
   if (confirm.copied_more) copy_.machine().LatchError(copy_.comparison().last_error());
 }
@@ -195,8 +194,7 @@ bool Leader::LacksSpace(const ShardAssignment& assigned, Instant now) const {
   for (const ConfirmedCopy& told : sender_.Confirmed()) {
     const ShardMembers::Replica* replica = assigned.Find(told.copy.node);
     const bool follows = replica != nullptr && replica->health == Health::kOnline &&
-                         told.offset > 0 &&
-                         !context_.lags().EvidenceOn(replica->process, now).stalled;
+                         told.offset > 0 && !context_.lags().EvidenceOn(replica->id, now).stalled;
     if (follows && !std::ranges::contains(copies, told.copy.node, &CopyId::node))
       copies.push_back(told.copy);
   }
@@ -225,7 +223,7 @@ void Leader::WatchLag(const ShardAssignment& assigned,
                             : told != confirmed.end()      ? told->offset
                                                            : 0;
     copies.push_back(
-        {replica.process, offset, std::ranges::any_of(assigned.copies->agreed.members, is_there)});
+        {replica.id, offset, std::ranges::any_of(assigned.copies->agreed.members, is_there)});
   }
   const Instant now = context_.Now();
   lag_.Advance({copies, assigned.MinCopies(context_.node().options()), copy_.log().end().offset,

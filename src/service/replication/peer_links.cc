@@ -3,12 +3,14 @@
 #include <string>
 #include <string_view>
 #include <utility>
+#include <variant>
 #include <vector>
 
 #include "absl/status/status.h"
 #include "absl/status/statusor.h"
 #include "absl/strings/str_cat.h"
 #include "base/loopback.h"
+#include "metadata/stored_ids.h"
 
 namespace clusterkit {
 namespace {
@@ -63,14 +65,23 @@ void PeerLinks::OnFrame(LinkId link, std::string_view frame) {
   absl::StatusOr<CopyMessage> message = DecodeCopyMessage(whole);
   if (absl::IsFailedPrecondition(message.status())) context_.Say(message.status());
   if (!message.ok()) return HangUp(link);
+  if (auto* follow = std::get_if<FollowMessage>(&*message)) *follow = Toggled(std::move(*follow));
   receiver_.OnMessage(link, *std::move(message), bytes);
+}
+
+FollowMessage PeerLinks::Toggled(FollowMessage follow) const {
+  follow.node = metadata::ToggleStoredId(follow.node, context_.control().assignment()->self.shard);
+  return follow;
 }
 
 void PeerLinks::Send(LinkId link, const CopyMessage& message) {
   const Options& options = context_.node().options();
   const bool first = unspoken_.erase(link) > 0;
   size_t most = (first ? options.max_first_frame_bytes : options.max_frame_bytes) - 1;
-  std::string bytes = EncodeCopyMessage(message, std::string(1, kLastPiece));
+  const auto* follow = std::get_if<FollowMessage>(&message);
+  std::string bytes = follow != nullptr
+                          ? EncodeCopyMessage(Toggled(*follow), std::string(1, kLastPiece))
+                          : EncodeCopyMessage(message, std::string(1, kLastPiece));
   if (bytes.size() - 1 <= most) return transport_->Send(link, std::move(bytes));
   for (size_t at = 1; at < bytes.size();) {
     std::string frame(1, at + most < bytes.size() ? kMoreFollows : kLastPiece);

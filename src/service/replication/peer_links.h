@@ -58,6 +58,8 @@ class PeerLinks final : public Transport::Handler {
   void OnFrame(LinkId link, std::string_view frame) override;
 
  private:
+  // On the wire the message names its replica by a stored id. This converts in both directions.
+  FollowMessage Toggled(FollowMessage follow) const;
   void Forget(LinkId link);
 
   ServiceContext& context_;

@@ -360,7 +360,7 @@ void PrimaryRole::WatchCommits() {
     if (matters && watch_.Misses(member.id, options.node_timeout, now)) {
       if (!bus) bus = context_.control().AskBus();
       for (const ShardControl::Contact& contact : *bus) {
-        if (contact.replica != member.id) continue;
+        if (contact.node != member.id) continue;
         if (contact.pong_age) replica.answered = now - *contact.pong_age;
         replica.failure_reports = contact.failure_reports;
       }

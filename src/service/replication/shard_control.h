@@ -33,7 +33,7 @@ class ShardControl {
 
   // What the bus knows of a replica's node.
   struct Contact {
-    NodeId replica;
+    NodeId node;
     std::optional<absl::Duration> pong_age;
     int failure_reports = 0;
   };

@@ -278,10 +278,9 @@ void ShardReplica::ProbeLateCopies() {
   if (!MayProbe()) return;
   health::LagScores& lags = context_.lags();
   const ShardMembers::Replica& self = context_.control().assignment()->self;
-  bool due = lags.TakeProbe(self.process, context_.Now());
+  bool due = lags.TakeProbe(self.id, context_.Now());
   for (const ConfirmedCopy& told : leader()->sender().Confirmed()) {
-    const NodeId node = metadata::ReplicaAt(told.copy.node, self.shard);
-    due = (told.offset > 0 && lags.TakeProbe(node, context_.Now())) || due;
+    due = (told.offset > 0 && lags.TakeProbe(told.copy.node, context_.Now())) || due;
   }
   if (!due) return;
   copy_.Write(Record::Kind::kTerm, {}, "");

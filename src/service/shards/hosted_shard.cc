@@ -35,7 +35,7 @@ HostedShard::HostedShard(ServiceContext& process, SharedLinks& links, JointBatch
     : node_(process.node()),
       placement_(process.options().placement),
       shard_(shard),
-      id_(metadata::ReplicaAt(view->self().id, shard)),
+      self_(view->self().id),
       on_report_(std::move(on_report)),
       view_(std::move(view)),
       machine_(std::move(machine)),
@@ -158,14 +158,13 @@ std::optional<health::ProgressWatch::Obstacle> HostedShard::ReportWork(
 std::vector<ShardControl::Contact> HostedShard::AskBus() const {
   std::vector<Contact> contacts;
   for (const NodeStatus& node : node_.Status().nodes)
-    contacts.push_back(
-        {metadata::ReplicaAt(node.view.id, shard_), node.pong_age, node.failure_reports});
+    contacts.push_back({node.view.id, node.pong_age, node.failure_reports});
   return contacts;
 }
 
 bool HostedShard::CannotLead() const {
   if (!leads()) return false;
-  const bool admitted = status_.copy != 0 && shard().in_sync.Admits({id_, status_.copy});
+  const bool admitted = status_.copy != 0 && shard().in_sync.Admits({self_, status_.copy});
   return successors_.has_value() || (!sets_.elected() && !admitted);
 }
 
@@ -194,13 +193,13 @@ std::vector<NodeId> HostedShard::Exclusions(Instant now) const {
   const bool standby = !IsPrimaryZone(self.zone, placement_);
   absl::InlinedVector<health::Follower, 4> followers;
   for (const ShardMembers::Replica& replica : assignment_->replicas) {
-    if (replica.id == id_) continue;
+    if (replica.id == self_) continue;
     const auto is_from_it = [&](const ConfirmedCopy& told) {
       return told.copy.node == replica.id && told.offset > 0;
     };
     const bool linked =
         replica.health == Health::kOnline && std::ranges::any_of(status_.confirmed, is_from_it);
-    health::Evidence evidence = context_.lags().EvidenceOn(replica.process, now);
+    health::Evidence evidence = context_.lags().EvidenceOn(replica.id, now);
     evidence.silent = !linked && status_.safe_write_waits;
     // A user who has set Options::copy_timeout wants a write to wait for so long.
     if (options_.copy_timeout) evidence = {.probation = evidence.probation};
@@ -210,7 +209,7 @@ std::vector<NodeId> HostedShard::Exclusions(Instant now) const {
          .condition = health::Judge(evidence),
          .zone = replica.zone,
          .linked = linked,
-         .leaving = content().Find(replica.id)->leaving,
+         .leaving = content().hosted.Find(metadata::ReplicaId{replica.id, shard_})->leaving,
          .preferred = succeeds || (standby && IsPrimaryZone(replica.zone, placement_))});
   }
   return health::ChooseExclusions(
@@ -272,7 +271,7 @@ void HostedShard::UpdateReport(bool stands) {
   // A new term would wipe out a stall, for which the controller is about to elect another.
   const bool resumes = transfer_.failed() && !progress_.stands_still();
   if (CannotLead() || !progress.synced || !(stands || resumes)) return;
-  report_.elect = {metadata::ElectRequest::Cause::kOwnPlace, id_, 0, status_.copy, term_};
+  report_.elect = {metadata::ElectRequest::Cause::kOwnPlace, self_, 0, status_.copy, term_};
 }
 
 void HostedShard::UpdateAssignment() {

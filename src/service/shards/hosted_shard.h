@@ -103,7 +103,7 @@ class HostedShard final : private ShardControl {
   const metadata::Hosting& hosting() const { return *view_->record()->hosting; }
   const metadata::Content& content() const { return *hosting().version->content; }
   const metadata::ShardDescriptor& shard() const { return *content().Find(shard_); }
-  bool leads() const { return shard().primary == id_; }
+  bool leads() const { return shard().primary == self_; }
   Service::Ports PortsFor(ServiceContext& process, JointBatches& batches);
   // Decides anew, and tells the replica and the node what has changed.
   void Advance();
@@ -124,7 +124,7 @@ class HostedShard final : private ShardControl {
   const Options& options_ = node_.options();
   const PlacementOptions& placement_;
   const ShardId shard_;
-  const NodeId id_;  // Of the replica.
+  const NodeId self_;
   const std::function<void()> on_report_;
 
   // The latest inputs from the node and the replica.

@@ -56,7 +56,7 @@ absl::Status HostedShards::Start(Node* node, const Endpoint& listen) {
   CLUSTERKIT_RETURN_IF_ERROR(CheckZoneRules(options, node->options().details));
   context_.process().lags.emplace(node->options(), options.slow_after);
   CLUSTERKIT_RETURN_IF_ERROR(stores_.Start());
-  // The node itself owns no slots.
+  // A shard without a primary must not stop the others.
   Options own = node->options();
   own.require_full_coverage = false;
   CLUSTERKIT_RETURN_IF_ERROR(context_.ports().transport->Listen(listen, &links_));
@@ -126,11 +126,12 @@ void HostedShards::UpdateSoon() {
 void HostedShards::Update() {
   const size_t before = replicas_.size();
   std::vector<std::unique_ptr<HostedShard>> closed;
-  const bool news = std::exchange(view_, context_.View()) != context_.View();
+  const std::shared_ptr<const ClusterView> former = std::exchange(view_, context_.View());
+  const bool news = former != view_;
+  if (news) HearSuspects(former.get());
   for (auto next = replicas_.begin(); news && next != replicas_.end();) {
     const auto hosted = next++;
-    const NodeId id = metadata::ReplicaAt(view_->self().id, hosted->first);
-    if (content() != nullptr && content()->IsHosted(id)) {
+    if (content() != nullptr && content()->Has({view_->self().id, hosted->first})) {
       hosted->second->OnView(view_);
     } else {
       closed.push_back(std::move(replicas_.extract(hosted).mapped()));
@@ -147,29 +148,33 @@ void HostedShards::Update() {
   RetryHeld();
 }
 
+void HostedShards::HearSuspects(const ClusterView* before) {
+  const auto hear = [this](const NodeView* was, const NodeView* is) {
+    if (is != nullptr && (was == nullptr || was->job != is->job))
+      context_.process().harmful.Hear(is->id, is->job.suspected_calls, context_.Now());
+  };
+  if (before != nullptr) return view_->ForEachChange(*before, hear);
+  for (const auto& node : view_->nodes()) hear(nullptr, node.get());
+}
+
 void HostedShards::OpenReplicas() {
   if (content() == nullptr || !health_.ok()) return;
   const metadata::VersionPtr& version = view_->record()->hosting->version;
   if (std::exchange(wanted_by_, version) != version) {
     wanted_ = content()->HostedBy(view_->self().id);
     context_.process().copies = std::max<size_t>(wanted_.size(), 1);
-    std::vector<ShardId> shards;
-    shards.reserve(wanted_.size());
-    for (const NodeId& id : wanted_) shards.push_back(content()->Find(id)->shard);
-    stores_.Expect(std::move(shards));
+    stores_.Expect(wanted_);
     report_.FollowSlowNodes(*content());
   }
-  for (const NodeId& id : wanted_) {
-    const metadata::Member& member = *content()->Find(id);
-    if (replicas_.contains(member.shard)) continue;
-    std::shared_ptr<StateMachine> machine = stores_.Open(member.shard);
+  for (const ShardId& shard : wanted_) {
+    if (replicas_.contains(shard)) continue;
+    std::shared_ptr<StateMachine> machine = stores_.Open(shard);
     if (machine == nullptr) continue;
-    auto hosted =
-        std::make_unique<HostedShard>(context_, links_, batches_, member.shard, std::move(machine),
-                                      view_, [this] { UpdateSoon(); });
+    auto hosted = std::make_unique<HostedShard>(
+        context_, links_, batches_, shard, std::move(machine), view_, [this] { UpdateSoon(); });
     health_ = hosted->Start();
     if (!health_.ok()) return context_.Say(health_);
-    replicas_.emplace(member.shard, std::move(hosted));
+    replicas_.emplace(shard, std::move(hosted));
   }
 }
 
@@ -208,7 +213,7 @@ void HostedShards::FindRoutes() {
   std::ranges::fill(route_of_, kNoRoute);
   if (content() == nullptr) return;
   for (const metadata::ShardDescriptor& shard : content()->shards) {
-    if (!content()->IsHosted(shard.primary)) continue;
+    if (!shard.hosted) continue;
     for (const SlotRange& range : shard.slots.Ranges()) {
       std::fill(route_of_.begin() + range.first.value, route_of_.begin() + range.last.value + 1,
                 static_cast<uint16_t>(routes_.size()));
@@ -216,7 +221,7 @@ void HostedShards::FindRoutes() {
     Route& route = routes_.emplace_back();
     const auto hosted = replicas_.find(shard.id);
     if (hosted != replicas_.end()) route.hosted = hosted->second.get();
-    const NodeView* node = view_->Find(metadata::ReplicaAt(shard.primary, shard.id));
+    const NodeView* node = view_->Find(shard.primary);
     if (node != nullptr && node != &view_->self() && node->health != Health::kFail)
       route.primary = node->client;
   }
@@ -300,8 +305,8 @@ Service::Status HostedShards::status() const {
     status.health.Update(own.health);
     status.agreement.Update(own.agreement);
     // A replica that is being filled keeps no client from the others.
-    const metadata::Member* member = content()->Find(metadata::ReplicaAt(view_->self().id, shard));
-    status.ready = status.ready && (own.ready || (member != nullptr && member->filling));
+    const auto* replica = content()->hosted.Find(metadata::ReplicaId{view_->self().id, shard});
+    status.ready = status.ready && (own.ready || (replica != nullptr && replica->filling));
     status.leads = status.leads || own.leads;
     status.waiting += own.waiting;
   }
@@ -348,12 +353,9 @@ void HostedShards::AddTo(ServiceReport& report) const {
     const auto hosted = replicas_.find(shard.placed.id);
     if (hosted == replicas_.end()) continue;
     const CopySet& set = content()->Find(shard.placed.id)->in_sync;
-    const CopyId own{metadata::ReplicaAt(view_->self().id, shard.placed.id),
-                     hosted->second->report().copy};
+    const CopyId own{view_->self().id, hosted->second->report().copy};
     shard.lost_here = !set.open() && set.AdmitsCopyAt(own.node) && !set.Admits(own);
     if (ShardReplica::Status lead = hosted->second->replica().status(); lead.leads) {
-      for (ServiceReport::Replica& follower : lead.replicas)
-        follower.node = metadata::ReplicaAt(follower.node, shard.placed.id);
       shard.led_here = true;
       shard.records = lead.records;
       shard.replicas = std::move(lead.replicas);

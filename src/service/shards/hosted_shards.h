@@ -105,6 +105,7 @@ class HostedShards final {
   const metadata::Content* content() const;  // Of `view_`. Null: there is no cluster metadata.
   void UpdateSoon();
   void Update();
+  void HearSuspects(const ClusterView* before);  // Null: this is the first view.
   void OpenReplicas();
   void OnDiskFree();
   void ProbeCopies();
@@ -124,7 +125,7 @@ class HostedShards final {
   Replies replies_{context_};
   std::shared_ptr<const ClusterView> view_;  // That the replicas go by.
   std::map<ShardId, std::unique_ptr<HostedShard>> replicas_;
-  std::vector<NodeId> wanted_;  // The replicas that this node is to host, by that version:
+  std::vector<ShardId> wanted_;  // The shards that this node is to host, by that version:
   metadata::VersionPtr wanted_by_;
   std::vector<Route> routes_;
   std::vector<uint16_t> route_of_ = std::vector<uint16_t>(kSlotCount, kNoRoute);  // By slot.

@@ -76,8 +76,8 @@ bool ShardStores::MayErase(const ShardId& shard, const ClusterView& view,
     return false;
   }
   const auto lives = [&](const CopyId& copy) {
-    const NodeView* node = view.Find(metadata::ReplicaAt(copy.node, shard));
-    return content.IsHosted(copy.node) && node != nullptr && node->health == Health::kOnline &&
+    const NodeView* node = view.Find(copy.node);
+    return content.Has({copy.node, shard}) && node != nullptr && node->health == Health::kOnline &&
            node->linked;
   };
   return std::ranges::count_if(descriptor->in_sync.members, lives) >=
@@ -89,7 +89,7 @@ void ShardStores::Sweep(const ClusterView& view, const metadata::Content& conten
   const bool current =
       view.record()->member && view.record()->controller && !content.hosted.empty();
   for (auto& [shard, store] : stores_) {
-    if (!current || content.IsHosted(metadata::ReplicaAt(view.self().id, shard))) {
+    if (!current || content.Has({view.self().id, shard})) {
       store.needed_at = context_.Now();
       continue;
     }

@@ -132,7 +132,7 @@ void SlotDepartures::Offer(SlotId slot, SlotStream& departure, const ShardAssign
   if (stage == Stage::kPlanned && departure.number > 1 && !records_->IsSafe(slot)) return;
   // If the target has claimed the slot already, its answer was lost.
   if (assigned.slots.Contains(slot) && copy_->ledger().handed_off().contains(slot) &&
-      assigned.TargetOf(slot) != peer->node)
+      !assigned.MayClaim({peer->node, departure.to}, slot))
     return;
   departure.again = now + MoveTargets::kRepeat;
   departure.complete = complete;
@@ -207,7 +207,7 @@ void SlotDepartures::HandOff(const ShardAssignment& assigned, Instant now) {
     // The export lets the target take the slot; see SlotArrivals::FenceEarlierMoves.
     if (departure.step == SlotStream::Step::kAsks) continue;
     const Peer& peer = *found;
-    if (assigned.TargetOf(slot) != peer.node) continue;
+    if (!assigned.MayClaim({peer.node, departure.to}, slot)) continue;
     const bool whole = departure.IsWholeAt(peer);
     const bool nearly = whole && departure.changes.size() <= kFewChanges &&
                         departure.change_bytes <= kFewChangeBytes;

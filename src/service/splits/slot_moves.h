@@ -1,4 +1,11 @@
-// Slots on their way from one shard to another, as the leaders of both see it.
+// Splits: how a shard gives a part of its slots to a new shard, while both serve.
+//
+// The controller makes the new shard, and notes in the metadata which slots may go there. The two
+// primaries do the rest, a few slots at a time. Each step is an entry in the log of its shard, so a
+// successor at either end goes on where its predecessor has stopped. A slot is served by at most
+// one shard, because the source gives it up in its own log before the target takes it.
+//
+// SlotDepartures is the source's half of this, and SlotArrivals is the target's.
 
 #ifndef CLUSTERKIT_SERVICE_SPLITS_SLOT_MOVES_H_
 #define CLUSTERKIT_SERVICE_SPLITS_SLOT_MOVES_H_

@@ -76,17 +76,16 @@ void HarmfulCalls::Tick(Instant now) {
   Judge();
 }
 
-void HarmfulCalls::Hear(const NodeId& node, const NodeDetails& details, Instant now) {
+void HarmfulCalls::Hear(const NodeId& node, const std::string& suspects, Instant now) {
   if (node == self_) return;
-  const auto tag = details.metadata.find(kTag);
-  if (tag == details.metadata.end()) {
+  if (suspects.empty()) {
     if (told_.erase(node) > 0) Judge();
     return;
   }
   const auto known = told_.find(node);
-  if (known != told_.end() ? known->second.suspects == tag->second : told_.size() >= kMostNodes)
+  if (known != told_.end() ? known->second.suspects == suspects : told_.size() >= kMostNodes)
     return;
-  told_[node] = {tag->second, now + kSuspectFor};  // The node may not live to take it back.
+  told_[node] = {suspects, now + kSuspectFor};  // The node may not live to take it back.
   Judge();
 }
 

@@ -91,22 +91,21 @@ class CallNotes {
 // that has held this node for too long is refused for a while, and so is a fatal one.
 //
 // One death proves nothing, because the process may have been killed from outside. So each node
-// tells its suspects in its metadata, and a call is fatal when two processes have died within it,
+// tells its suspects to the others, and a call is fatal when two processes have died within it,
 // one of them with no other call running. Replicas replay an entry at the same moment, so only the
 // deaths of one node add up for a call that cannot be refused.
 //
 // It changes only on the loop's thread, and while no shards execute together.
 class HarmfulCalls {
  public:
-  static constexpr char kTag[] = "clusterkit:died-in";
   static constexpr absl::Duration kSuspectFor = absl::Hours(1);
   static constexpr size_t kMostOverlong = 16, kMostNodes = 64, kMostFindings = 16;
 
   // `memory` is that of Service::CallWatch::Notes().
   void Start(const NodeId& self, std::span<uint64_t> memory, Instant now);
   void Tick(Instant now);
-  // Another node has told these details.
-  void Hear(const NodeId& node, const NodeDetails& details, Instant now);
+  // Another node has told other JobDetails::suspected_calls than before.
+  void Hear(const NodeId& node, const std::string& suspects, Instant now);
   void OnOverlong(CallName name, absl::Duration took, Instant now);
 
   // Null: the call may be made.

@@ -6,9 +6,22 @@
 
 #include "absl/strings/str_cat.h"
 #include "clusterkit/describe.h"
+#include "metadata/hosting.h"
 #include "sim/checkers/checkers.h"
 
 namespace clusterkit::sim {
+namespace {
+
+// The node of a service leads many shards, and holds each slot under the epoch of its shard.
+Epoch EpochOf(SlotId slot, const NodeView& owner, const ClusterView& view) {
+  if (!metadata::HasHostedShards(view)) return owner.config_epoch;
+  for (const metadata::ShardDescriptor& shard : view.record()->hosting->version->content->shards) {
+    if (shard.slots.Contains(slot)) return shard.config_epoch;
+  }
+  return {};
+}
+
+}  // namespace
 
 void SlotsMoveUp::OnRebound(const NodeId& observer, const SlotsRebound& rebound,
                             const ClusterView& before, const ClusterView& after) {
@@ -35,10 +48,11 @@ void SlotsMoveUp::OnRebound(const NodeId& observer, const SlotsRebound& rebound,
     Saw();
     // Within a shard the later term leads, whatever the config epochs are.
     const bool leads = to->shard == from->shard && to->term > from->term;
-    if (leads || to->config_epoch > from->config_epoch) continue;
+    const Epoch was = EpochOf(change.slot, *from, before), is = EpochOf(change.slot, *to, after);
+    if (leads || is > was) continue;
     Report(absl::StrCat("at ", Who(observer), " slot ", change.slot.value, " moved from ",
-                        Who(*held), " epoch ", from->config_epoch.value, " to ", Who(change.to),
-                        " epoch ", to->config_epoch.value));
+                        Who(*held), " epoch ", was.value, " to ", Who(change.to), " epoch ",
+                        is.value));
   }
 }
 

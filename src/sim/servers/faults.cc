@@ -270,9 +270,8 @@ void Allowance::OnLost(const Name& name) {
 }
 
 // The metadata goes on naming a copy that a snapshot is replacing, while no other set has enough.
-bool Allowance::IsIntact(const CopyId& copy, const metadata::ShardDescriptor& descriptor,
-                         const metadata::Content& content) const {
-  const Name name = Keeper(MetadataChecker::HolderOf(copy.node, descriptor, content));
+bool Allowance::IsIntact(const CopyId& copy, const metadata::ShardDescriptor& descriptor) const {
+  const Name name = Keeper(copy.node);
   if (name.empty()) return false;
   // Data in memory has no bookmark, so its process has to tell.
   if (!all_.on_disk() && all_.Serves(name)) {
@@ -295,12 +294,11 @@ bool Allowance::SurvivesLoss(const metadata::Version& version) const {
   return content.decides() &&
          std::ranges::all_of(content.shards, [&](const metadata::ShardDescriptor& shard) {
            if (content.group || !content.HasData(shard)) return true;
-           const auto is_kept = [&](const CopyId& copy) { return IsIntact(copy, shard, content); };
+           const auto is_kept = [&](const CopyId& copy) { return IsIntact(copy, shard); };
            // A set that is open has had no safe write, and its first one may be on its way.
-           if (shard.in_sync.open())
-             return content.IsHosted(shard.primary) && shard.most_copies >= 2 && lost_.empty();
+           if (shard.in_sync.open()) return shard.hosted && shard.most_copies >= 2 && lost_.empty();
            // The last of two copies waits for an operator if it restarts.
-           const size_t needed = restarts_ && content.IsHosted(shard.primary) ? 3 : 2;
+           const size_t needed = restarts_ && shard.hosted ? 3 : 2;
            return shard.in_sync.members.size() >= needed &&
                   std::ranges::all_of(shard.in_sync.members, is_kept);
          });
@@ -337,17 +335,17 @@ bool Allowance::ServesWithout(const metadata::Version& version, const std::set<N
   };
   return std::ranges::all_of(content.shards, [&](const metadata::ShardDescriptor& shard) {
     if (!content.HasData(shard)) return true;
-    if (!content.IsHosted(shard.primary)) return false;  // The first shards have yet to be made.
+    if (!shard.hosted) return false;  // The first shards have yet to be made.
     std::set<Name> holders;
     size_t in_sync = 0;
     bool never_restarted = false;
-    for (const metadata::Member& member : content.hosted) {
-      const NodeId holder = MetadataChecker::HolderOf(member.id.node, shard, content);
-      if (member.shard != shard.id || member.leaving || !healed(holder)) continue;
+    for (const metadata::Replica& replica : content.ReplicasOf(shard.id)) {
+      const NodeId& holder = replica.id.node;
+      if (replica.leaving || !healed(holder)) continue;
       holders.insert(Keeper(holder));
-      const auto named = std::ranges::find(shard.in_sync.members, member.id.node, &CopyId::node);
+      const auto named = std::ranges::find(shard.in_sync.members, holder, &CopyId::node);
       if (!shard.in_sync.open() &&
-          (named == shard.in_sync.members.end() || !IsIntact(*named, shard, content)))
+          (named == shard.in_sync.members.end() || !IsIntact(*named, shard)))
         continue;
       ++in_sync;
       never_restarted =
@@ -364,8 +362,7 @@ std::vector<metadata::VersionPtr> Allowance::WithLateSets(
   for (metadata::VersionPtr& version : versions) {
     auto content = std::make_shared<metadata::Content>(*version->content);
     for (metadata::ShardDescriptor& shard : content->shards) {
-      const Name primary =
-          Keeper(MetadataChecker::HolderOf(shard.primary, shard, *version->content));
+      const Name primary = Keeper(shard.primary);
       if (led_by != nullptr && !led_by->contains(primary)) continue;
       const metadata::ShardDescriptor* later =
           std::as_const(*record_.newest()->content).Find(shard.id);

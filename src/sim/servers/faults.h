@@ -59,8 +59,7 @@ class Allowance {
  private:
   // Empty if the node is lost.
   Name Keeper(const NodeId& id) const;
-  bool IsIntact(const CopyId& copy, const metadata::ShardDescriptor& shard,
-                const metadata::Content& content) const;
+  bool IsIntact(const CopyId& copy, const metadata::ShardDescriptor& shard) const;
   bool SurvivesLoss(const metadata::Version& version) const;
   bool ServesWithout(const metadata::Version& version, const std::set<Name>& broken,
                      bool all_down) const;

@@ -31,16 +31,10 @@ MetadataChecker::MetadataChecker(Deployment& all, Violations& violations,
   CheckLeases();
 }
 
-NodeId MetadataChecker::HolderOf(const NodeId& member, const metadata::ShardDescriptor& shard,
-                                 const metadata::Content& content) {
-  return content.IsHosted(shard.primary) ? metadata::ReplicaAt(member, shard.id) : member;
-}
-
 bool MetadataChecker::Leads(const Name& name, SlotId slot) const {
   return newest_ != nullptr &&
          std::ranges::any_of(newest_->content->shards, [&](const metadata::ShardDescriptor& shard) {
-           return shard.slots.Contains(slot) &&
-                  HolderOf(shard.primary, shard, *newest_->content) == all_.cluster.IdOf(name);
+           return shard.slots.Contains(slot) && shard.primary == all_.cluster.IdOf(name);
          });
 }
 
@@ -51,7 +45,7 @@ std::optional<Instant> MetadataChecker::LeftInSyncSetAt(const std::vector<Name>&
   for (const metadata::ShardDescriptor& shard : newest_->content->shards) {
     if (!shard.slots.Contains(slot) || shard.in_sync.open()) continue;
     for (const CopyId& copy : shard.in_sync.members) {
-      const Name machine = all_.MachineOf(HolderOf(copy.node, shard, *newest_->content));
+      const Name machine = all_.MachineOf(copy.node);
       if (std::ranges::contains(names, machine)) return std::nullopt;
     }
     for (const Name& name : names) {
@@ -104,42 +98,39 @@ void MetadataChecker::Follow(const metadata::VersionPtr& version) {
 
 void MetadataChecker::FindMoments(const metadata::Version& before, const metadata::Version& after) {
   const metadata::Content& content = *after.content;
-  const auto machine = [&](const NodeId& member, const metadata::ShardDescriptor& shard) {
-    return all_.MachineOf(HolderOf(member, shard, content));
-  };
+  const auto machine = [&](const NodeId& node) { return all_.MachineOf(node); };
   for (const metadata::MemberId& voter : after.voters) {
     if (!before.HasVoter(voter)) on_moment_({"voters", all_.MachineOf(voter.node), Controller()});
   }
   content.shards.ForEachChange(before.content->shards, [&](const metadata::ShardDescriptor* was,
                                                            const metadata::ShardDescriptor* is) {
     if (is == nullptr) return;
-    const Name primary = machine(is->primary, *is);
+    const Name primary = machine(is->primary);
     if (all_.tracing()) {
       std::string copies;
       for (const CopyId& copy : is->in_sync.members)
-        absl::StrAppend(&copies, " ", machine(copy.node, *is));
+        absl::StrAppend(&copies, " ", machine(copy.node));
       all_.Trace(primary, absl::StrCat("leads shard ", is->id.ToHex().substr(0, 8), " with ",
                                        SlotSet(is->slots).Count(), " slots in term ",
                                        is->term.value, "; in sync:", copies));
     }
     if (const metadata::ShardDescriptor* parent = content.Find(is->parent);
         parent != nullptr && (was == nullptr || !(was->slots == is->slots)))
-      on_moment_(
-          {was == nullptr ? "split" : "handoff", primary, machine(parent->primary, *parent)});
+      on_moment_({was == nullptr ? "split" : "handoff", primary, machine(parent->primary)});
     if (was == nullptr) return;
     if (is->revocation && was->revocation != is->revocation)
       on_moment_({"revocation", primary, Controller()});
     if (content.group && was->fenced_at != is->fenced_at)
       on_moment_({"fence", primary, Controller()});
-    if (was->primary != is->primary) on_moment_({"election", primary, machine(was->primary, *is)});
+    if (was->primary != is->primary) on_moment_({"election", primary, machine(was->primary)});
     if (was->successor != is->successor && !is->successor.IsZero())
-      on_moment_({"handover", machine(is->successor, *is), primary});
+      on_moment_({"handover", machine(is->successor), primary});
   });
   content.hosted.ForEachChange(
-      before.content->hosted, [&](const metadata::Member* was, const metadata::Member* is) {
+      before.content->hosted, [&](const metadata::Replica* was, const metadata::Replica* is) {
         if (was != nullptr || !is->filling) return;
-        const metadata::ShardDescriptor& shard = *content.Find(is->shard);
-        on_moment_({"copy", machine(is->id.node, shard), machine(shard.primary, shard)});
+        const metadata::ShardDescriptor& shard = *content.Find(is->id.shard);
+        on_moment_({"copy", machine(is->id.node), machine(shard.primary)});
       });
 }
 
@@ -149,7 +140,7 @@ void MetadataChecker::FollowInSyncSets(const metadata::Content& before,
                                                 const metadata::ShardDescriptor* /*is*/) {
     if (was == nullptr) return;
     for (const CopyId& copy : was->in_sync.members) {
-      const Name machine = all_.MachineOf(HolderOf(copy.node, *was, before));
+      const Name machine = all_.MachineOf(copy.node);
       in_sync_until_[{was->id, machine}] = all_.cluster.now();
     }
   });
@@ -161,7 +152,7 @@ void MetadataChecker::CheckZones(const metadata::Content& content) {
   for (const metadata::ShardDescriptor& shard : content.shards) {
     std::set<std::string> zones;
     for (const CopyId& copy : shard.in_sync.members) {
-      const Name machine = all_.MachineOf(HolderOf(copy.node, shard, content));
+      const Name machine = all_.MachineOf(copy.node);
       if (all_.Has(machine)) zones.insert(all_.site(machine).options.zone);
     }
     if (shard.in_sync.open() || zones.size() > 1) continue;

@@ -36,10 +36,6 @@ class MetadataChecker {
   const metadata::VersionPtr& newest() const { return newest_; }
   // That version, and the later ones that a node has accepted, and which may yet be committed.
   std::vector<metadata::VersionPtr> Possible() const;
-  // The node that holds a copy of the shard: the host of a hosted replica, and else `member`
-  // itself.
-  static NodeId HolderOf(const NodeId& member, const metadata::ShardDescriptor& shard,
-                         const metadata::Content& content);
   // Whether the newest version has the slot's primary on this machine.
   bool Leads(const Name& name, SlotId slot) const;
   // When the oldest copy of the slot's shard on these machines left the in-sync set. Nothing if

@@ -114,11 +114,11 @@ std::string WhyNotWhole(Deployment& all) {
   }
   if (content.group) return "";
   if (content.hosted.empty()) return "there are no shards";
-  for (const metadata::Member& member : content.hosted) {
-    const metadata::ShardDescriptor& shard = *content.Find(member.shard);
-    const Name name = RunsAt(all, MetadataChecker::HolderOf(member.id.node, shard, content));
+  for (const metadata::Replica& replica : content.hosted) {
+    const metadata::ShardDescriptor& shard = *content.Find(replica.id.shard);
+    const Name name = RunsAt(all, replica.id.node);
     if (name.empty() || !content.HasData(shard)) continue;
-    if (shard.in_sync.open() || !shard.in_sync.AdmitsCopyAt(member.id.node))
+    if (shard.in_sync.open() || !shard.in_sync.AdmitsCopyAt(replica.id.node))
       return absl::StrCat("the copy of shard ", shard.id.ToHex(), " at ", name, " is not in sync");
   }
   return "";
@@ -142,7 +142,7 @@ std::string WhyCopiesDiffer(Deployment& all, const std::vector<SlotId>& slots) {
     const SlotSet own = shard.slots;
     std::map<SlotId, std::pair<Name, std::string>> first;
     for (const CopyId& copy : shard.in_sync.members) {
-      const NodeId holder = MetadataChecker::HolderOf(copy.node, shard, content);
+      const NodeId holder = copy.node;
       const Name name = RunsAt(all, holder);
       if (name.empty()) continue;
       const std::shared_ptr<StateMachine> machine = MachineAt(all, holder, shard);
@@ -163,7 +163,7 @@ std::string WhySessionsStay(Deployment& all, const std::vector<SlotId>& slots) {
   const metadata::VersionPtr version = AppliedVersion(all);
   if (version == nullptr) return "there is no record";
   for (const metadata::ShardDescriptor& shard : version->content->shards) {
-    const NodeId holder = MetadataChecker::HolderOf(shard.primary, shard, *version->content);
+    const NodeId holder = shard.primary;
     const auto machine = MachineAt(all, holder, shard);
     const SlotSet own = shard.slots;
     for (const SlotId slot : slots) {

@@ -10,7 +10,7 @@
 #include "absl/strings/str_split.h"
 #include "base/strings.h"
 #include "clusterkit/describe.h"
-#include "node/node_core.h"
+#include "node/core/node_core.h"
 
 namespace clusterkit::scenario {
 namespace {

@@ -1,6 +1,6 @@
 // These functions take NodeCore's inputs, draw their consequences, and hand out the batch.
 
-#include "node/node_core.h"
+#include "node/core/node_core.h"
 
 #include <algorithm>
 #include <cstdint>
@@ -13,7 +13,7 @@
 
 #include "absl/status/status.h"
 #include "metadata/control_message.h"
-#include "node/impl.h"
+#include "node/core/impl.h"
 
 namespace clusterkit {
 namespace {
@@ -39,8 +39,8 @@ Goodbye::Reason ReasonFor(const absl::Status& error) {
 
 void NodeCore::Impl::Begin(Instant now) {
   telemetry_.BeginInput();
-  if (now - process_.now > process_.options.HandshakeTimeout()) {
-    shard_.copy.OnSleep(process_.now, now);
+  if (bare_ != nullptr && now - process_.now > process_.options.HandshakeTimeout()) {
+    bare_->parts().shard.copy.OnSleep(process_.now, now);
   }
   process_.now = std::max(process_.now, now);
 }
@@ -54,20 +54,19 @@ void NodeCore::Impl::Settle() {
   }
   for (std::string& news : arbitration_.TakeNews())
     telemetry_.Tell({RecordEvent::Kind::kArbiter, std::move(news)});
-  const bool marks_changed = shard_.slot_marks.TakeChanged();
+  const bool marks_changed = bare_ != nullptr && bare_->parts().shard.slot_marks.TakeChanged();
   if (marks_changed) {
     outbox_.SaveLater();
     outbox_.HurrySave();  // No peer could tell this node its marks.
   }
-  Serving& serving = shard_.serving;
-  const ClusterState before = serving.state();
-  if (serving.Evaluate(*topology_.View(), process_.now)) {
+  const ClusterState before = serving_.state();
+  if (serving_.Evaluate(*topology_.View(), process_.now)) {
     if (telemetry_.tracing()) TraceServing();
-    if (serving.state() != before)
-      telemetry_.Emit(ClusterStateChanged{serving.state(), serving.reason()});
+    if (serving_.state() != before)
+      telemetry_.Emit(ClusterStateChanged{serving_.state(), serving_.reason()});
   }
-  if (!process_.gone && serving.MayServe(*topology_.View(), process_.now)) {
-    if (const auto ends = protocol_->LeaseEnd()) serving.Extend(*ends);
+  if (!process_.gone && serving_.MayServe(*topology_.View(), process_.now)) {
+    if (const auto ends = protocol_->LeaseEnd()) serving_.Extend(*ends);
   }
   if (process_.gone) protocol_->EndAuthority();
   health_.FlushReports();
@@ -101,14 +100,14 @@ void NodeCore::Impl::Cron() {
   connections_.ResetDeaf();
   addresses_.FollowLeads();
   seeds_.Advance();
-  const bool stalled = shard_.serving.HostStalled(process_.now);
+  const bool stalled = serving_.HostStalled(process_.now);
   if (stalled != host_was_stalled_) telemetry_.Emit(HostStalled{stalled});
   host_was_stalled_ = stalled;
   if (!stalled) {
     heartbeats_.SendPings();
     heartbeats_.AskVoters();
   }
-  effects_.Carry(shard_.handover.Repeat(shard_.copy.status()));  // A lost request costs a tick.
+  job_->OnCron();
   topology_.View();
   for (const NodeId& id : table().troubled()) {
     const KnownNode& node = *table().Find(id);
@@ -191,10 +190,8 @@ void NodeCore::Impl::OnSaved(uint64_t number, Instant now) {
 
 void NodeCore::Impl::ReportReplication(const ReplicationStatus& status, Instant now) {
   Begin(now);
-  const bool final = shard_.copy.OnReport(status, self().primary, process_.now);
-  protocol_->OnReplicationReported();
-  if (final && !IsPrimary()) role_.SendProgress(/*final=*/true);
-  effects_.Carry(shard_.handover.OnReplicationReported(shard_.copy.status()));
+  if (bare_ == nullptr) return;
+  bare_->OnReplication(status);
   Settle();
 }
 
@@ -210,10 +207,10 @@ std::vector<Outbound> NodeCore::Impl::BusyFrames(absl::Duration held) const {
 
 void NodeCore::Impl::ReportHostAlive(Instant now) {
   Begin(now);
-  const bool was_stalled = shard_.serving.HostStalled(process_.now);
-  shard_.serving.OnHostAlive(process_.now);
+  const bool was_stalled = serving_.HostStalled(process_.now);
+  serving_.OnHostAlive(process_.now);
   if (!was_stalled) return;  // This usual case has no consequences.
-  if (shard_.serving.HostStalled(process_.now))
+  if (serving_.HostStalled(process_.now))
     return;  // The node is silent because it steps down.
   host_was_stalled_ = false;
   telemetry_.Emit(HostStalled{false});
@@ -222,34 +219,33 @@ void NodeCore::Impl::ReportHostAlive(Instant now) {
 
 void NodeCore::Impl::ReportDataPresent(bool present, Instant now) {
   Begin(now);
-  shard_.data_guard.OnReport(present);
+  if (bare_ == nullptr) return;
+  bare_->parts().shard.data_guard.OnReport(present);
   Settle();
 }
 
 void NodeCore::Impl::ReportStepDown(const std::optional<std::vector<NodeId>>& successors,
                                     Instant now) {
   Begin(now);
-  if (successors && (!IsPrimary() || !table().OwnsSlots() || process_.options.redis_peers)) return;
-  // A successor may be elected without this node's knowledge, so this node's term is over.
-  if (shard_.data_guard.OnStepDown(successors)) shard_.copy_sets.OnNewRole();
-  Settle();
+  if (bare_ != nullptr && bare_->OnStepDown(successors)) Settle();
 }
 
 void NodeCore::Impl::ReportSlotsTransferred(uint64_t number, const SlotSet& slots, Instant now) {
   Begin(now);
-  if (shard_.slot_mover.OnTransferred(number, slots, process_.now)) Settle();
+  if (bare_ == nullptr) return;
+  if (bare_->parts().shard.slot_mover.OnTransferred(number, slots, process_.now)) Settle();
 }
 
 void NodeCore::Impl::ReportHosting(std::shared_ptr<const metadata::HostReport> report,
                                    Instant now) {
   Begin(now);
-  process_.host = std::move(report);
+  service_->OnReport(std::move(report));
   if (!process_.gone) Settle();
 }
 
 void NodeCore::Impl::ReportOwner(std::shared_ptr<const metadata::OwnerReport> report, Instant now) {
   Begin(now);
-  process_.owner = std::move(report);
+  group_->OnReport(std::move(report));
   if (!process_.gone) Settle();
 }
 
@@ -260,8 +256,8 @@ Ready NodeCore::Impl::TakeReady() {
 Instant NodeCore::Impl::NextOwnDeadline() const {
   const Instant cron =
       last_cron_ + (AtRest() ? RestInterval(process_.options) : CronInterval(process_.options));
-  return std::min({cron, connections_.links().NextDial(), shard_.handover.NextDeadline(),
-                   outbox_.saves().sync_at(), heartbeats_.NextDeadline()});
+  return std::min({cron, connections_.links().NextDial(), job_->NextDeadline(),
+                   departure_.deadline(), outbox_.saves().sync_at(), heartbeats_.NextDeadline()});
 }
 
 Instant NodeCore::Impl::NextDeadline() const {
@@ -275,14 +271,9 @@ Instant NodeCore::Impl::NextDeadline() const {
 bool NodeCore::Impl::AtRest() const {
   const ClusterView* view = topology_.last_view().get();
   if (view == nullptr || table().view_outdated() || !table().all_well()) return false;
-  const bool slots_move = !view->open_slots().marks().empty() || view->open_slots().plan();
-
-  // A replica that holds up a safe write must be dropped from the in-sync set in time.
-  const bool write_waits = shard_.copy.status().safe_write_waits.has_value();
-  return !detector_.HasDoubts() && view->state() == ClusterState::kOk && !view->data_missing() &&
-         !slots_move && !write_waits && protocol_->AtRest() &&
-         !shard_.serving.NeedsAnswers(*view, process_.now) && membership_.invitations().empty() &&
-         shard_.handover.NextDeadline() == Instant::InfiniteFuture() &&
+  return !detector_.HasDoubts() && view->state() == ClusterState::kOk && job_->AtRest() &&
+         !departure_.under_way() && protocol_->AtRest() &&
+         !serving_.NeedsAnswers(*view, process_.now) && membership_.invitations().empty() &&
          !addresses_.leads().AnyUntried();
 }
 

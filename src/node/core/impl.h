@@ -3,8 +3,8 @@
 // Each input goes to the part that handles it. An input with consequences ends in Settle(), which
 // draws them in one fixed order: health, decisions, serving, announcements.
 
-#ifndef CLUSTERKIT_NODE_IMPL_H_
-#define CLUSTERKIT_NODE_IMPL_H_
+#ifndef CLUSTERKIT_NODE_CORE_IMPL_H_
+#define CLUSTERKIT_NODE_CORE_IMPL_H_
 
 #include <cstdint>
 #include <memory>
@@ -14,8 +14,7 @@
 
 #include "absl/functional/function_ref.h"
 #include "absl/status/status.h"
-#include "bare_node/own_role.h"
-#include "bare_node/slot_transfers.h"
+#include "bare_node/bare_node.h"
 #include "clusterkit/failure_detector.h"
 #include "clusterkit/gossip_engine.h"
 #include "membership/addresses.h"
@@ -27,12 +26,15 @@
 #include "membership/inbox.h"
 #include "membership/membership.h"
 #include "membership/outbox.h"
+#include "membership/own_role.h"
 #include "membership/peers.h"
 #include "membership/protocol.h"
 #include "metadata/bootstrap/arbitration.h"
 #include "metadata/bootstrap/seed_dialer.h"
 #include "metadata/bootstrap/seed_port.h"
-#include "node/node_core.h"
+#include "node/core/node_core.h"
+#include "node/group_node.h"
+#include "node/service_node.h"
 
 namespace clusterkit {
 
@@ -56,9 +58,11 @@ class NodeCore::Impl final : public NodeCore, private metadata::SeedPort {
   void ReportStepDown(const std::optional<std::vector<NodeId>>& successors, Instant now) override;
   void ReportHosting(std::shared_ptr<const metadata::HostReport> report, Instant now) override;
   void ReportOwner(std::shared_ptr<const metadata::OwnerReport> report, Instant now) override;
+  void BecomeServiceNode(Instant now) override;
+  absl::Status Announce(const JobDetails& details, Instant now) override;
   metadata::SeedPort& seed_port() override { return *this; }
   void EndAuthority() override {
-    shard_.serving.Revoke();
+    serving_.Revoke();
     protocol_->EndAuthority();
   }
   void RequestSave() override { outbox_.SaveFirst(); }
@@ -122,6 +126,15 @@ class NodeCore::Impl final : public NodeCore, private metadata::SeedPort {
 
   // state_io.cc
   void Load(const PersistentState& state);
+  template <typename Kind>
+  Kind* TakeUp() {
+    auto job = std::make_unique<Kind>(parts_);
+    Kind* const typed = job.get();
+    job_ = std::move(job);
+    return typed;
+  }
+  std::unique_ptr<Protocol> ProtocolWithoutMetadata(std::optional<VoteLedgerState> ledger,
+                                                    const metadata::Saved& saved);
   PersistentState MakeState() const;
 
   // node_core.cc
@@ -136,6 +149,8 @@ class NodeCore::Impl final : public NodeCore, private metadata::SeedPort {
   // commands.cc. Run() handles one input, and calls Settle() if `change` returns OK.
   absl::Status Run(Instant now, absl::FunctionRef<absl::Status()> change);
   absl::Status Execute(const Command& command, Instant now);
+  void SetOwnDetails(const NodeDetails& details);
+  absl::Status RunMove(Instant now, absl::FunctionRef<absl::Status(SlotTransfers&)> change);
 
   // measure.cc
   void TraceServing();
@@ -150,7 +165,8 @@ class NodeCore::Impl final : public NodeCore, private metadata::SeedPort {
   bool IsPrimary() const { return self().role == Role::kPrimary; }
 
   Process process_;
-  OwnShard shard_;
+  Serving serving_;
+  OwnDeparture departure_;
   Ready ready_;
   Topology topology_;
   Telemetry telemetry_{topology_, ready_, process_.now};
@@ -158,11 +174,12 @@ class NodeCore::Impl final : public NodeCore, private metadata::SeedPort {
   GossipEngine gossip_{process_.options};
   Membership membership_{process_.options};
   metadata::Arbitration arbitration_{process_.options};
-  // The platform refers to parts not yet constructed, so no part's constructor calls another part.
-  const Parts parts_{process_,   shard_,   ready_,      topology_,    telemetry_,
-                           detector_,  gossip_,  membership_, connections_, outbox_,
-                           heartbeats_, effects_, addresses_,  health_,      peers_,
-                           role_,      moves_,   seeds_,      arbitration_, protocol_};
+  // Parts refers to parts not yet constructed, so no part's constructor calls another part.
+  const Parts parts_{
+      process_, serving_, departure_, ready_, topology_, telemetry_, detector_, gossip_,
+      membership_, connections_, outbox_, heartbeats_, effects_, addresses_, health_, peers_, role_,
+      seeds_, arbitration_, job_, protocol_,
+      [this](auto ledger) { return ProtocolWithoutMetadata(std::move(ledger), {}); }};
   Connections connections_{parts_};
   Outbox outbox_{parts_};
   Heartbeats heartbeats_{parts_};
@@ -171,10 +188,14 @@ class NodeCore::Impl final : public NodeCore, private metadata::SeedPort {
   HealthMonitor health_{parts_};
   Peers peers_{parts_};
   OwnRole role_{parts_};
-  SlotTransfers moves_{parts_};
   metadata::SeedDialer seeds_{parts_};
   Handshake handshake_{parts_};
   Inbox inbox_{parts_};
+  std::unique_ptr<Job> job_;
+  // One of these is `job_`, for the inputs that only this kind of job takes. The others are null.
+  BareNode* bare_ = nullptr;
+  GroupNode* group_ = nullptr;
+  ServiceNode* service_ = nullptr;
   std::unique_ptr<Protocol> protocol_;
 
   Instant last_cron_ = Instant::InfinitePast();
@@ -189,4 +210,4 @@ class NodeCore::Impl final : public NodeCore, private metadata::SeedPort {
 
 }  // namespace clusterkit
 
-#endif  // CLUSTERKIT_NODE_IMPL_H_
+#endif  // CLUSTERKIT_NODE_CORE_IMPL_H_

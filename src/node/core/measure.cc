@@ -4,7 +4,7 @@
 #include <utility>
 #include <variant>
 
-#include "node/impl.h"
+#include "node/core/impl.h"
 
 namespace clusterkit {
 namespace {
@@ -45,7 +45,7 @@ Metrics NodeCore::Impl::Measure(Instant now) const {
   gauges.primary = IsPrimary();
   gauges.voter = view.IsVoter(view.self().id);
   gauges.state_ok = view.state() == ClusterState::kOk;
-  gauges.host_stalled = shard_.serving.HostStalled(now);
+  gauges.host_stalled = serving_.HostStalled(now);
   gauges.data_missing = view.data_missing();
   return metrics;
 }
@@ -72,7 +72,7 @@ CoreStatus NodeCore::Impl::Status(Instant now) const {
     entry.failure_reports =
         static_cast<int>(detector_.Reporters(topology_.published(), node->id, now).size());
     if (entry.self) {
-      entry.progress = shard_.copy.progress();
+      entry.progress = job_->data().replication.progress;
     } else if (table().Find(node->id) != nullptr) {
       entry.progress = table().facts(node->id).progress;
     }
@@ -102,8 +102,8 @@ CoreStatus NodeCore::Impl::Status(Instant now) const {
 
 void NodeCore::Impl::TraceServing() {
   ServingJudged judged;
-  judged.state = shard_.serving.state();
-  judged.reason = shard_.serving.reason();
+  judged.state = serving_.state();
+  judged.reason = serving_.reason();
   judged.confirmed = protocol_->Confirmed();
   if (HasLease(*topology_.View()))
     judged.lease_left = topology_.View()->serve_until() - process_.now;

@@ -4,7 +4,7 @@
 #include <algorithm>
 
 #include "base/check.h"
-#include "node/impl.h"
+#include "node/core/impl.h"
 
 namespace clusterkit {
 
@@ -17,15 +17,13 @@ void NodeCore::Impl::CheckInvariants() {
   } else {
     CLUSTERKIT_CHECK(me.primary != me.id);
     CLUSTERKIT_CHECK(!owns_slots);
-    CLUSTERKIT_CHECK(shard_.slot_marks.open()->marks().empty() &&
-                     !shard_.slot_marks.open()->plan());
     CLUSTERKIT_CHECK(me.voting != Voting::kWitness);
-    // Only a primary serves, or pauses for its successor.
-    CLUSTERKIT_CHECK(shard_.serving.lease()->safe_until() < process_.now);
-    CLUSTERKIT_CHECK(!shard_.handover.pausing());
+    // Only a primary serves.
+    CLUSTERKIT_CHECK(serving_.lease()->safe_until() < process_.now);
   }
-  CLUSTERKIT_CHECK(!owns_slots || me.voting != Voting::kWitness);
-  CLUSTERKIT_CHECK(!shard_.data_guard.active() || IsPrimary());
+  // The node of a service can become a witness while it leads shards.
+  CLUSTERKIT_CHECK(!owns_slots || me.voting != Voting::kWitness || service_ != nullptr);
+  if (bare_ != nullptr) bare_->CheckInvariants();
   CLUSTERKIT_CHECK(me.health == Health::kOnline);
   CLUSTERKIT_CHECK(me.config_epoch <= topology_.epoch().value());
 

@@ -7,8 +7,10 @@
 #include "bare_node/gossip/gossip_protocol.h"
 #include "bare_node/gossip/switch_protocol.h"
 #include "base/visits.h"
+#include "membership/job_details.h"
+#include "metadata/bootstrap/start_over.h"
 #include "node/bootstrap_protocol.h"
-#include "node/impl.h"
+#include "node/core/impl.h"
 #include "node/metadata_protocol.h"
 
 namespace clusterkit {
@@ -89,8 +91,8 @@ absl::Status CheckRecord(const PersistentState& state, bool carried, bool group)
   }
   if (carried) return absl::OkStatus();
   return absl::InvalidArgumentError(
-      "state: the cluster keeps a record, and this node cannot: see Dialect::CarriesRecord, "
-      "StateStore::CarriesRecord and NodeCore::CreateWithRecord, and leave redis_peers off");
+      "state: the cluster keeps a record, and this node cannot: see Dialect::CarriesRecord and "
+      "StateStore::CarriesRecord, and leave redis_peers off");
 }
 
 KnownNode FromRecord(const NodeRecord& record) {
@@ -130,7 +132,7 @@ void SetOwnAddress(KnownNode& self, const Options& options) {
   self.voting = options.voting;
   self.replica_priority = options.replica_priority;
   self.health = Health::kOnline;
-  self.SetDetails(options.details);
+  self.SetDetails(ToWire(options.details, {}));
 }
 
 }  // namespace
@@ -196,32 +198,63 @@ absl::StatusOr<std::unique_ptr<NodeCore>> NodeCore::Impl::Make(const Options& op
 
 NodeCore::Impl::Impl(Process process, KnownNode self, const PersistentState* loaded)
     : process_(std::move(process)),
-      shard_(process_.options, loaded != nullptr && loaded->slots.CountOf(self.id) > 0,
+      serving_(process_.options, loaded != nullptr && loaded->slots.CountOf(self.id) > 0,
              process_.now),
-      topology_(std::move(self), process_.options, shard_) {
+      topology_(std::move(self), process_.options, serving_, job_) {
   process_.incarnation = process_.rng.Next() | 1;
   process_.began_empty = loaded == nullptr;
   const std::optional<VoteLedgerState> ledger = loaded != nullptr ? loaded->ledger : std::nullopt;
   metadata::Saved saved =
       metadata::DecodeSaved(loaded != nullptr ? loaded->record : "").value_or(metadata::Saved());
-  GossipProtocol* gossip = nullptr;
+  if (process_.options.group) {
+    group_ = TakeUp<GroupNode>();
+  } else {
+    bare_ = TakeUp<BareNode>();
+  }
   if (saved.raft && saved.raft->committed->content->decides()) {
     protocol_ = std::make_unique<metadata::MetadataProtocol>(
         parts_, metadata::Entrance{metadata::Entrance::From::kDisk, std::move(saved), ledger});
-  } else if (saved.carry_over ||
-             (saved.raft && saved.raft->committed->content->founded_at != 0)) {
-    protocol_ = std::make_unique<metadata::BootstrapProtocol>(parts_, ledger, saved);
   } else {
-    std::unique_ptr<GossipProtocol> protocol =
-        process_.store ? std::make_unique<metadata::SwitchProtocol>(parts_, ledger, saved)
-                       : std::make_unique<GossipProtocol>(parts_, ledger);
-    gossip = protocol.get();
-    protocol_ = std::move(protocol);
+    protocol_ = ProtocolWithoutMetadata(ledger, saved);
   }
-  if (loaded != nullptr) Load(*loaded);
-  if (loaded != nullptr && gossip != nullptr) gossip->OnRestart();
+  if (loaded != nullptr) {
+    Load(*loaded);
+    protocol_->OnRestart();
+  }
   outbox_.Save(/*sync=*/loaded == nullptr);
   Settle();
+}
+
+std::unique_ptr<Protocol> NodeCore::Impl::ProtocolWithoutMetadata(
+    std::optional<VoteLedgerState> ledger, const metadata::Saved& saved) {
+  // The state of a service's node is loaded before the node knows its job.
+  const bool had_seeds =
+      saved.carry_over || (saved.raft && saved.raft->committed->content->founded_at != 0);
+  if (bare_ == nullptr || had_seeds)
+    return std::make_unique<metadata::BootstrapProtocol>(parts_, std::move(ledger), saved);
+  if (!process_.store) return std::make_unique<GossipProtocol>(bare_->parts(), std::move(ledger));
+  return std::make_unique<metadata::SwitchProtocol>(bare_->parts(), std::move(ledger), saved);
+}
+
+void NodeCore::Impl::BecomeServiceNode(Instant now) {
+  Begin(now);
+  if (bare_ == nullptr) return;
+  const std::unique_ptr<Job> former = std::move(job_);  // The protocol may still refer to it.
+  bare_ = nullptr;
+  serving_.FallSilent(false);
+  service_ = TakeUp<ServiceNode>();
+  if (protocol_->GoesByGossip()) {
+    PersistentState state;
+    protocol_->Save(state);
+    const metadata::Saved saved = metadata::DecodeSaved(state.record).value_or(metadata::Saved());
+    protocol_ = ProtocolWithoutMetadata(std::move(state.ledger), saved);
+    // Releases before 0.4 founded a service by gossip, and served nothing until it had metadata.
+    if (!saved.raft && (!IsPrimary() || table().slots().AssignedCount() > 0))
+      metadata::StartOver(parts_, {"the founding of this node's cluster was never completed"});
+  } else {
+    protocol_->OnNewJob();
+  }
+  if (!process_.gone) Settle();
 }
 
 void NodeCore::Impl::Load(const PersistentState& state) {
@@ -234,7 +267,7 @@ void NodeCore::Impl::Load(const PersistentState& state) {
   }
   SlotMap& slots = topology_.table().EditSlots();
   slots = state.slots;
-  if (IsPrimary()) shard_.slot_marks.Load(state.open_slots);
+  if (bare_ != nullptr && IsPrimary()) bare_->parts().shard.slot_marks.Load(state.open_slots);
   for (const NodeId& id : table().Ids()) {
     // A replica owns no slots, so slots recorded for a replica stay free until a node claims them.
     if (table().Find(id)->role == Role::kReplica) slots.Release(id);
@@ -249,7 +282,7 @@ PersistentState NodeCore::Impl::MakeState() const {
                         .ledger = {},
                         .nodes = {},
                         .slots = table().slots(),
-                        .open_slots = *shard_.slot_marks.open()};
+                        .open_slots = *job_->data().open_slots};
   protocol_->Save(state);
   state.nodes.reserve(table().size());
   table().ForEach([&state](const KnownNode& node) {

@@ -4,7 +4,8 @@
 #include "absl/status/status.h"
 #include "absl/strings/str_cat.h"
 #include "base/status_macros.h"
-#include "node/impl.h"
+#include "membership/job_details.h"
+#include "node/core/impl.h"
 
 namespace clusterkit {
 
@@ -20,6 +21,12 @@ absl::Status NodeCore::Impl::Execute(const Command& command, Instant now) {
   return Run(now, [&] { return protocol_->Execute(command); });
 }
 
+absl::Status NodeCore::Impl::RunMove(Instant now,
+                                     absl::FunctionRef<absl::Status(SlotTransfers&)> change) {
+  if (bare_ == nullptr) return RefuseSlotCommand(process_.options);
+  return Run(now, [&] { return change(bare_->parts().moves); });
+}
+
 absl::Status NodeCore::Impl::Meet(const Endpoint& bus, Instant now) {
   return Run(now, [&] { return peers_.Meet(bus); });
 }
@@ -29,23 +36,23 @@ absl::Status NodeCore::Impl::KillLinks(const NodeId& peer, LinksWith which, Inst
 }
 
 absl::Status NodeCore::Impl::BeginExport(const SlotSet& slots, const NodeId& to, Instant now) {
-  return Run(now, [&] { return moves_.BeginExport(slots, to); });
+  return RunMove(now, [&](SlotTransfers& moves) { return moves.BeginExport(slots, to); });
 }
 
 absl::Status NodeCore::Impl::BeginImport(const SlotSet& slots, const NodeId& from, Instant now) {
-  return Run(now, [&] { return moves_.BeginImport(slots, from); });
+  return RunMove(now, [&](SlotTransfers& moves) { return moves.BeginImport(slots, from); });
 }
 
 absl::Status NodeCore::Impl::EndMigration(const SlotSet& slots, Instant now) {
-  return Run(now, [&] { return moves_.EndMigration(slots); });
+  return RunMove(now, [&](SlotTransfers& moves) { return moves.EndMigration(slots); });
 }
 
 absl::Status NodeCore::Impl::MoveSlots(const SlotSet& slots, const NodeId& to, Instant now) {
-  return Run(now, [&] { return moves_.Move(slots, to); });
+  return RunMove(now, [&](SlotTransfers& moves) { return moves.Move(slots, to); });
 }
 
 absl::Status NodeCore::Impl::CancelMove(Instant now) {
-  return Run(now, [&] { return moves_.Cancel(); });
+  return RunMove(now, [&](SlotTransfers& moves) { return moves.Cancel(); });
 }
 
 absl::Status NodeCore::Impl::AddSlots(const SlotSet& slots, Instant now) {
@@ -88,6 +95,7 @@ bool NodeCore::Impl::BumpEpoch(Instant now) { return Execute(command::BumpEpoch{
 
 absl::Status NodeCore::Impl::Replicate(const NodeId& primary, Instant now) {
   Begin(now);
+  if (bare_ == nullptr) return RefuseSlotCommand(process_.options);
   if (primary == table().self_id()) return absl::InvalidArgumentError("cannot replicate myself");
   if (process_.options.voting == Voting::kWitness) {
     return absl::FailedPreconditionError("a witness cannot be a replica");
@@ -103,7 +111,7 @@ absl::Status NodeCore::Impl::Replicate(const NodeId& primary, Instant now) {
         absl::StrCat("node ", primary.ToHex(), " is a witness, which has no data to replicate"));
   }
   if (self().primary == primary) {
-    shard_.copy_exit.Follow(std::nullopt);
+    bare_->parts().shard.copy_exit.Follow(std::nullopt);
     return absl::OkStatus();
   }
   if (table().OwnsSlots()) {
@@ -151,8 +159,26 @@ absl::Status NodeCore::Impl::Failover(FailoverMode mode, Instant now) {
 absl::Status NodeCore::Impl::Depart(Departure kind, absl::Duration at_most, Instant now) {
   Begin(now);
   if (process_.gone) return absl::FailedPreconditionError("this node has stopped");
-  CLUSTERKIT_RETURN_IF_ERROR(shard_.handover.CheckMayDepart(kind, role_.HandoverSituation()));
-  effects_.Carry(shard_.handover.Depart(kind, at_most, process_.now));
+  CLUSTERKIT_RETURN_IF_ERROR(job_->Depart(kind, at_most));
+  Settle();
+  return absl::OkStatus();
+}
+
+void NodeCore::Impl::SetOwnDetails(const NodeDetails& details) {
+  if (details == self().details || !topology_.table().Edit(table().self_id()).SetDetails(details))
+    return;
+  telemetry_.Emit(NodeDetailsChanged{NodeDetailsChanged::Cause::kCommand, table().self_id(),
+                                     ProgramsPart(details)});
+}
+
+absl::Status NodeCore::Impl::Announce(const JobDetails& details, Instant now) {
+  if (details == process_.job_details) return absl::OkStatus();
+  Begin(now);
+  const NodeDetails told = ToWire(process_.options.details, details);
+  CLUSTERKIT_RETURN_IF_ERROR(told.Validate());
+  process_.job_details = details;
+  SetOwnDetails(told);
+  heartbeats_.Announce();
   Settle();
   return absl::OkStatus();
 }
@@ -173,10 +199,12 @@ absl::Status NodeCore::Impl::Reconfigure(const Options& options, Instant now) {
         "name, seed, redis_peers, group, and limits of nodes, frames and queues are fixed at the "
         "start");
   }
-  if (options.voting == Voting::kWitness &&
-      (!IsPrimary() || table().OwnsSlots() || !shard_.slot_marks.open()->HasNoMarks())) {
+  if (options.voting == Voting::kWitness && service_ == nullptr &&
+      (!IsPrimary() || table().OwnsSlots() || !job_->data().open_slots->HasNoMarks())) {
     return absl::FailedPreconditionError("voting: a witness owns no slots and follows nobody");
   }
+  const NodeDetails details = ToWire(options.details, process_.job_details);
+  CLUSTERKIT_RETURN_IF_ERROR(details.Validate());
   // A host that is no longer announced is learned anew.
   Endpoint bus = options.bus.host != process_.options.bus.host ? options.bus : self().bus;
   bus.port = options.bus.port;
@@ -187,11 +215,7 @@ absl::Status NodeCore::Impl::Reconfigure(const Options& options, Instant now) {
   if (options.voting != process_.options.voting) {
     telemetry_.Emit(VotingChanged{table().self_id(), process_.options.voting, options.voting});
   }
-  if (options.details != process_.options.details) {
-    topology_.table().Edit(table().self_id()).SetDetails(options.details);
-    telemetry_.Emit(NodeDetailsChanged{NodeDetailsChanged::Cause::kCommand, table().self_id(),
-                                     options.details});
-  }
+  SetOwnDetails(details);
   process_.options = options;
   KnownNode& me = topology_.table().Edit(table().self_id());
   me.no_failover = options.no_failover;

@@ -3,7 +3,7 @@
 #include <cstdint>
 #include <optional>
 
-#include "node/impl.h"
+#include "node/core/impl.h"
 
 namespace clusterkit {
 

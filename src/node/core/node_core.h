@@ -1,7 +1,7 @@
 // The protocol as a state machine: inputs in, one ordered batch of effects out.
 
-#ifndef CLUSTERKIT_NODE_NODE_CORE_H_
-#define CLUSTERKIT_NODE_NODE_CORE_H_
+#ifndef CLUSTERKIT_NODE_CORE_NODE_CORE_H_
+#define CLUSTERKIT_NODE_CORE_NODE_CORE_H_
 
 #include <cstdint>
 #include <memory>
@@ -77,8 +77,14 @@ class NodeCore {
   // Node::StepDown; without a value, Node::CancelStepDown.
   virtual void ReportStepDown(const std::optional<std::vector<NodeId>>& /*successors*/,
                               Instant /*now*/) {}
+  // Only the node of a service gets the first of these, and only that of a group the second.
   virtual void ReportHosting(std::shared_ptr<const metadata::HostReport> report, Instant now) = 0;
   virtual void ReportOwner(std::shared_ptr<const metadata::OwnerReport> report, Instant now) = 0;
+  // A node with Options::group is of a group from its start. Any other is a bare node until this
+  // call. REQUIRES: Options::safe_writes.
+  virtual void BecomeServiceNode(Instant now) = 0;
+  // InvalidArgument: Options::details leaves no room for these details.
+  virtual absl::Status Announce(const JobDetails& details, Instant now) = 0;
   virtual metadata::SeedPort& seed_port() = 0;  // For the library's own use.
   virtual void ReportSlotsTransferred(uint64_t number, const SlotSet& slots, Instant now) = 0;
 
@@ -141,4 +147,4 @@ class NodeCore {
 
 }  // namespace clusterkit
 
-#endif  // CLUSTERKIT_NODE_NODE_CORE_H_
+#endif  // CLUSTERKIT_NODE_CORE_NODE_CORE_H_

@@ -1,7 +1,7 @@
 // OwnRole alone changes this node's role, shard, term and config epoch.
 
-#ifndef CLUSTERKIT_BARE_NODE_OWN_ROLE_H_
-#define CLUSTERKIT_BARE_NODE_OWN_ROLE_H_
+#ifndef CLUSTERKIT_MEMBERSHIP_OWN_ROLE_H_
+#define CLUSTERKIT_MEMBERSHIP_OWN_ROLE_H_
 
 #include <memory>
 #include <optional>
@@ -9,7 +9,6 @@
 
 #include "absl/functional/function_ref.h"
 #include "absl/status/status.h"
-#include "bare_node/handover.h"
 #include "clusterkit/node_status.h"
 #include "membership/part.h"
 
@@ -39,35 +38,18 @@ class OwnRole : private Part {
   // Forgets all peers and slots, and becomes an empty primary. `between` runs when the table is
   // new, before anything follows from the new role.
   void Reset(ResetMode mode, absl::FunctionRef<void()> between);
-  // Carries out a step of a planned stop or leave.
-  void OnDeparture(Handover::End end);
-  Handover::Situation HandoverSituation();
-  // What metadata has to say to a departure.
-  struct Ties {
-    bool held;           // The node is not to go before its time is up.
-    bool copy_released;  // No in-sync set needs its copy.
-    bool votes;          // The node must not leave.
-    bool hosts;          // Replicas in this process are still needed.
-  };
-  void AdvanceDeparture(const Ties& ties = {});
   absl::Status CheckMayOwnSlots() const;
-  bool HasSafeCopy() const;
-  bool MayDropCopy();
-  void SendProgress(bool final);
 
  private:
   void Begin(bool data_kept, SlotMigrationChanged::Cause cause);
 
   Process& process_;
-  OwnShard& shard_;
-  Connections& connections_;
   Outbox& outbox_;
   Heartbeats& heartbeats_;
-  EffectRunner& effects_;
   const std::unique_ptr<Protocol>& protocol_;
   std::optional<std::pair<NodeId, RoleChanged::Cause>> due_;
 };
 
 }  // namespace clusterkit
 
-#endif  // CLUSTERKIT_BARE_NODE_OWN_ROLE_H_
+#endif  // CLUSTERKIT_MEMBERSHIP_OWN_ROLE_H_
