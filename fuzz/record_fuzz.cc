@@ -9,6 +9,7 @@
 
 #include "controller/proposal.h"
 #include "metadata/control_message.h"
+#include "metadata/stored_ids.h"
 
 namespace clusterkit::metadata {
 namespace {
@@ -32,7 +33,8 @@ void Grant(const Version& version, const Report& report) {
     if (requests.in_sync) proposal.SetInSync(report, *requests.in_sync);
     if (requests.exports) proposal.SetExports(sender, *requests.exports);
     if (requests.elect) proposal.Elect(*requests.elect);
-    if (requests.command) proposal.Execute(sender, *requests.command);
+    if (requests.command)
+      proposal.Execute(sender, WithReplicaId(*requests.command, proposal.content()));
   }
   if (!IsSound(Version{version.cluster, version.stamp, proposal.voters(), proposal.Take()}))
     std::abort();

@@ -89,6 +89,7 @@ TEST_CASE("a script of a mode that is gone is read in today's words, with notice
   const auto [text, understood, notices] = GENERATE(table<std::string, std::string, size_t>({
       {"servers seed=1 founders=on faults=move,crash\n+1s move n0\n+1s on election 1ms move n1\n",
        "servers seed=1 faults=crash\n", 2},
+      {"servers seed=1 founders=on\n+0s on founding 3ms crash $node\n", "servers seed=1\n", 2},
       {"cluster seed=1 faults=hung-sync\n+1s service hang-sync p1\n", "cluster seed=1\n", 1},
   }));
   const absl::StatusOr<FaultScript> script = ParseScript(text);

@@ -21,6 +21,11 @@ void Notice(FaultScript& script, const auto&... text) {
   if (!std::ranges::contains(script.notices, notice)) script.notices.push_back(notice);
 }
 
+bool HadFounders(const FaultScript& script) {
+  return std::ranges::any_of(
+      script.notices, [](const std::string& notice) { return notice.starts_with("founders=on"); });
+}
+
 // The key `faults` only names what the script was drawn from.
 std::string WithPresentKinds(const std::string& word, bool of_servers) {
   constexpr std::string_view kOfNodes[] = {"data-goes-back", "node-goes-back", "hung-sync",
@@ -52,6 +57,12 @@ std::string InPresentWords(const std::string& line, FaultScript& script) {
     const std::string& action = words[words[1] == "on" && words.size() > 4 ? 4 : 1];
     if (action == "upgrade" && !of_servers) {
       Notice(script, "the steps upgrade are left out, because ", kOneProtocol);
+      return "";
+    }
+    // Founders took their slots at once. A bootstrap comes a node timeout later, when the script
+    // has long healed the fault that it had aimed at them.
+    if (words.size() > 4 && words[1] == "on" && words[2] == "founding" && HadFounders(script)) {
+      Notice(script, "the steps on founding are left out, because they were aimed at founders");
       return "";
     }
     if (action == "drop" && !of_servers) return WithPresentMessages(line, words, script);

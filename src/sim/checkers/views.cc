@@ -29,6 +29,9 @@ void SlotsMoveUp::OnRebound(const NodeId& observer, const SlotsRebound& rebound,
   for (const SlotRebind& change : rebound.changes) {
     const NodeId* held = before.slots().OwnerOf(change.slot);
     if (held == nullptr || *held == change.to) continue;
+    // The node of a service saves no slots, and binds them anew from the version on its disk. Its
+    // former process may have applied a later one.
+    if (!change.from && metadata::HasHostedShards(after)) continue;
     if (before.slots().unclaimed().Contains(change.slot)) continue;
     if (SlotSet& told = told_[{observer, change.to}]; told.Contains(change.slot)) {
       told.Remove(change.slot);
