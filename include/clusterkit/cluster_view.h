@@ -168,7 +168,7 @@ struct JobDetails {
   bool yields = false;  // From GroupHandle::YieldSlots until the member can take slots again.
   // The InitialData::id of a service's node, if it has one. Zero: the node cannot open its backup.
   std::optional<uint64_t> backup = {};
-  // The calls of its state machines within which a process of the node has died, as opaque text.
+  // Opaque text that names the state machine calls which were running when the node crashed.
   std::string suspected_calls = {};
   friend bool operator==(const JobDetails&, const JobDetails&) = default;
 };
@@ -281,8 +281,8 @@ class ClusterView {
   // The nodes of this node's shard, and those that follow this node. Ascending, self included.
   const std::vector<const NodeView*>& shard_nodes() const;
   size_t failed_owner_count() const;  // Primaries that own slots and are FAIL.
-  // In a service, a slot's owner is the node that hosts its primary. Service::TokenFor says whether
-  // that node may serve the slot now, which serve_until() and AuthorityFor do not.
+  // In a service, a slot's owner is the node that hosts its primary. Ask Service::TokenFor whether
+  // that node may serve the slot now, because serve_until() and AuthorityFor always say no there.
   const SlotMap& slots() const { return *slots_; }
   const NodeView* OwnerOf(SlotId slot) const;  // nullptr when unbound.
 

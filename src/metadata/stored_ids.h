@@ -1,7 +1,7 @@
 // How state files and messages name a hosted replica.
 //
 // Those formats have room for one NodeId, and put there the XOR of the node's id and the shard's.
-// Only the code that reads and writes them uses this header.
+// The codecs convert it, and so does the controller where that needs the metadata.
 
 #ifndef CLUSTERKIT_METADATA_STORED_IDS_H_
 #define CLUSTERKIT_METADATA_STORED_IDS_H_
