@@ -1,6 +1,13 @@
 // A client of a service without clock, network or threads: which node gets which request, and when
 // a request is repeated. Client (client/client.h) runs it on sockets, and the simulator on its own
 // network. docs/client.md has the rules.
+//
+// The client keeps a table of each slot's primary, and sends each request straight to that node. A
+// node that does not lead the slot names the one that does, so the table corrects itself by use. A
+// request that was refused or never sent has not run, and the client repeats it until its deadline.
+// The hard case is a write whose link breaks before the answer, because it may have run. The client
+// repeats such a write only if the service can recognize the repetition. Otherwise the caller
+// learns that the outcome is unknown.
 
 #ifndef CLUSTERKIT_CLIENT_CORE_H_
 #define CLUSTERKIT_CLIENT_CORE_H_

@@ -199,6 +199,11 @@ struct NodeView {
   friend bool operator==(const NodeView&, const NodeView&) = default;
 };
 
+namespace metadata {
+class HostedLeases;
+class Leases;
+}  // namespace metadata
+
 // How long this node may serve, shared by the successive views of one term of authority. The
 // term ends, for every view that shares it, the moment the node knows that it was replaced.
 class ServeLease {
@@ -211,19 +216,25 @@ class ServeLease {
   Instant until() const { return Load(until_ns_); }
   Instant reads_until() const { return Load(reads_until_ns_); }
   Instant safe_until() const { return Load(safe_until_ns_); }
-  // Control side only. Never shortens.
+
+  // A view gives out its lease as const. These two are for a program that builds its own views
+  // (docs/control_plane.md), which calls them from one thread. Extend never shortens the lease,
+  // and has no effect after Revoke.
   void Extend(Instant until) { ExtendEach(Ends{until, until, until}); }
-  void ExtendEach(const Ends& ends);
-  // Control side only. Ends reads_until() alone, until the next Extend.
-  void EndReads();
-  // Control side only. Ends all but safe_until(), until the next Extend.
-  void EndExclusion();
-  // Control side only. After it Extend has no effect.
   void Revoke();
-  // Control side only. Revoke() calls the last `watcher`, before any peer hears of it.
-  void WhenRevoked(std::function<void()> watcher) const { watcher_ = std::move(watcher); }
 
  private:
+  friend class Grants;
+  friend class Serving;
+  friend class metadata::HostedLeases;
+  friend class metadata::Leases;
+
+  void ExtendEach(const Ends& ends);
+  void EndReads();      // Ends reads_until() alone, until the next Extend.
+  void EndExclusion();  // Ends all but safe_until(), until the next Extend.
+  // Revoke() calls the last `watcher`, before any peer hears of it.
+  void WhenRevoked(std::function<void()> watcher) const { watcher_ = std::move(watcher); }
+
   static Instant Load(const std::atomic<int64_t>& ns) {
     return {absl::Nanoseconds(ns.load(std::memory_order_acquire))};
   }
@@ -263,8 +274,6 @@ class ClusterView {
 
   ClusterView(uint64_t version, NodeId self, Nodes nodes, std::shared_ptr<const SlotMap> slots,
               OwnSituation own);
-  // For the library: `nodes` may be shared with earlier views.
-  ClusterView(uint64_t version, std::shared_ptr<const ViewedNodes> nodes, OwnSituation own);
 
   uint64_t version() const { return version_; }  // Grows at each published change.
   const NodeView& self() const { return *self_; }
@@ -340,6 +349,10 @@ class ClusterView {
   const NodeView* PrimaryOf(const ShardId& shard) const;
 
  private:
+  friend class NodeTable;
+  // `nodes` may be shared with earlier views.
+  ClusterView(uint64_t version, std::shared_ptr<const ViewedNodes> nodes, OwnSituation own);
+
   uint64_t version_;
   std::shared_ptr<const ViewedNodes> nodes_;
   const NodeView* self_;

@@ -345,7 +345,7 @@ std::shared_ptr<const ViewedNodes> NodeTable::ViewNodes(uint64_t version) {
 
 std::shared_ptr<const ClusterView> NodeTable::BuildView(uint64_t version, OwnSituation own) {
   if (std::exchange(view_outdated_, false)) viewed_ = ViewNodes(version);
-  return std::make_shared<ClusterView>(version, viewed_, std::move(own));
+  return std::make_shared<ClusterView>(ClusterView(version, viewed_, std::move(own)));
 }
 
 }  // namespace clusterkit

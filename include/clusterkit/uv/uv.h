@@ -1,4 +1,8 @@
 // Adapters for libuv: the loop, a timer for the host, TCP, and an optional thread.
+//
+// A Node reaches its machine only through small interfaces, such as EventLoop and Transport. An
+// adapter implements such an interface on one outside library, and holds no rule of the protocol.
+// So a program links only the libraries whose adapters it uses, and can replace each of them.
 
 #ifndef CLUSTERKIT_UV_UV_H_
 #define CLUSTERKIT_UV_UV_H_
