@@ -24,7 +24,7 @@ const Overview::Node& NewestNode(const Overview& overview) {
 }
 
 // The plan goes by the cluster's verdicts. They must agree with what this machine finds.
-absl::Status CheckVerdicts(const Overview& overview) {
+absl::Status CompareVerdicts(const Overview& overview) {
   const admin::Roster roster(overview);
   for (const Overview::Node& node : overview.nodes()) {
     if (admin::IsOnline(node) || (!node.has_own() && !node.refuses())) continue;
@@ -34,6 +34,17 @@ absl::Status CheckVerdicts(const Overview& overview) {
                      "two clusters: mend the network, or stop that node"));
   }
   return absl::OkStatus();
+}
+
+// A verdict may be out of date for a moment: a late FAIL notice marks a survivor as failed until
+// that survivor answers a ping. Returns Aborted if the verdicts have changed, and now agree.
+absl::Status CheckVerdicts(Session& session, const Overview& overview) {
+  absl::Status differ = CompareVerdicts(overview);
+  if (differ.ok()) return differ;
+  const absl::Status agree = session.Await(
+      absl::Milliseconds(overview.node_timeout_ms()), "",
+      [](const Overview& now) -> absl::StatusOr<bool> { return CompareVerdicts(now).ok(); });
+  return agree.ok() ? absl::AbortedError(differ.message()) : differ;
 }
 
 // The slots that some surviving copy of the shard lacks, as far as its node has answered.
@@ -122,7 +133,7 @@ absl::StatusOr<v1::OperatorResponse> AskUntilHeard(Session& session, const Overv
   session.Say(std::string(answer.status().message()));
   const auto answered = [&](const Overview& now) -> absl::StatusOr<bool> {
     // A plan that gives something up is void once a lost node runs again.
-    if (request.has_recover()) CLUSTERKIT_RETURN_IF_ERROR(CheckVerdicts(now));
+    if (request.has_recover()) CLUSTERKIT_RETURN_IF_ERROR(CheckVerdicts(session, now));
     answer = session.Ask(node, request);
     return !absl::IsUnavailable(answer.status());
   };
@@ -184,13 +195,13 @@ absl::Status PlanAndRecover(Session& session) {
   // Only that node has judged all members by now.
   if (node.id() != overview.self()) session.set_address(admin::AddressOf(node));
   CLUSTERKIT_ASSIGN_OR_RETURN(overview, session.Look());
-  CLUSTERKIT_RETURN_IF_ERROR(CheckVerdicts(overview));
+  CLUSTERKIT_RETURN_IF_ERROR(CheckVerdicts(session, overview));
   SayLosses(session, losses, overview);
   SayDamagedFolders(session, overview);
   CLUSTERKIT_RETURN_IF_ERROR(session.console().Confirm("Give this up for good?"));
   // A node that was started while the operator thought about it makes the plan void.
   CLUSTERKIT_ASSIGN_OR_RETURN(const Overview latest, session.Look());
-  CLUSTERKIT_RETURN_IF_ERROR(CheckVerdicts(latest));
+  CLUSTERKIT_RETURN_IF_ERROR(CheckVerdicts(session, latest));
   v1::OperatorRequest request;
   *request.mutable_recover() = losses;
   CLUSTERKIT_RETURN_IF_ERROR(AskUntilHeard(session, node, request, latest).status());
@@ -215,8 +226,6 @@ absl::Status PlanAndRecover(Session& session) {
 
 }  // namespace
 
-// A late FAIL notice from a lost node marks a survivor as failed until that survivor answers a
-// ping, and so can change the plan for a moment.
 absl::Status Recover(Session& session) {
   constexpr int kMostPlans = 3;
   for (int plans = 1;; ++plans) {
