@@ -18,7 +18,7 @@ case ${1:-} in -h | --help) exec sed -n '1d; /^#/!q; s/^# \{0,1\}//p' "$0" ;; es
 build=(libc6-dev binutils make ninja-build ccache pkg-config libabsl-dev libprotobuf-dev
        protobuf-compiler libuv1-dev libssl-dev libcpp-httplib-dev libncurses-dev nlohmann-json3-dev
        libcli11-dev liblzf-dev python3 openssl)
-demo=(redis-tools libsqlite3-dev)
+demo=(redis-tools libsqlite3-dev libasio-dev)
 test=(catch2 libbenchmark-dev redis-server spin python3-redis python3-yaml iproute2 librocksdb-dev
       python3-protobuf python3-setuptools python3-wheel python3-gevent python3-gunicorn
       python3-prometheus-client curl git)

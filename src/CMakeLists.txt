@@ -25,7 +25,7 @@ clusterkit_library(core
 # --- The three jobs -------------------------------------------------------------------------------
 
 clusterkit_library(node
-  FOLDERS node/runtime+group
+  FOLDERS node/runtime group
   HEADERS ${node_headers}
   INTERNAL_API node/runtime/seed_joining.h group/grants.h group/member_access.h
     node/runtime/internals.h

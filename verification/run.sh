@@ -27,6 +27,7 @@ trap 'rm -rf "$work"' EXIT
 # F1 founders make one cluster.  F2 all founders end in it.  E1 a repeated write counts once.
 # Q1 no read is stale.  Q2, Q3 a replica's answer is as young as its probe, and committed.
 # T1 the tokens of a slot grow.  V1 to V4: see slow_nodes.pml.  P2, P3: see pre_votes.pml.
+# K1 no member serves state that lacks an acknowledged write.
 # A1 one group has a mandate.  M1 a merge leaves a group alive.  M2, T2: see merge.pml.
 # "reached": the property is an inverted one and shows that something can happen.
 runs='
@@ -125,6 +126,13 @@ groups      | KEEPS_LEASE    | O1      | -DKEEPS_LEASE
 groups      | RELEASES_EARLY | O1      | -DRELEASES_EARLY
 groups      | ANY_TERM       | O1      | -DANY_TERM
 groups      | KEEPS_TERM     | T1      | -DKEEPS_TERM
+custody     | -                    | pass    |
+custody     | REACH_IMPORT         | reached | -DREACH_IMPORT
+custody     | REACH_REGAIN         | reached | -DREACH_REGAIN
+custody     | TRUSTS_OWN_STATE     | K1      | -DTRUSTS_OWN_STATE
+custody     | ANY_TENURE           | K1      | -DANY_TENURE
+custody     | TAKES_LATE_PIECES    | K1      | -DTAKES_LATE_PIECES
+custody     | BELIEVES_LATE_REPORT | K1      | -DBELIEVES_LATE_REPORT
 repeats     | -                     | pass |
 repeats     | FORGETS_SILENTLY      | E1   | -DFORGETS_SILENTLY
 repeats     | RESTART_KEEPS_HORIZON | E1   | -DRESTART_KEEPS_HORIZON

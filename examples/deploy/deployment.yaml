@@ -38,11 +38,9 @@ spec:
     matchLabels: {app: quota}
   policyTypes: [Ingress]
   ingress:
-    # The API asks for no credentials. Members forward requests to each other through it.
+    # The API asks for no credentials.
     - ports: [{port: api}]
       from:
-        - podSelector:
-            matchLabels: {app: quota}
         - podSelector:
             matchLabels: {quota-caller: "true"}
     # The HTTP port shows the state of the group to whoever reaches it.

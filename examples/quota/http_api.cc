@@ -6,6 +6,8 @@
 #include <algorithm>
 #include <array>
 #include <chrono>
+#include <future>
+#include <memory>
 #include <utility>
 
 #include "absl/cleanup/cleanup.h"
@@ -16,11 +18,13 @@
 namespace {
 
 constexpr int kOk = 200, kUnknown = 500;
-constexpr std::array<std::pair<absl::StatusCode, int>, 4> kRefusals = {
+constexpr std::array<std::pair<absl::StatusCode, int>, 6> kRefusals = {
     {{absl::StatusCode::kInvalidArgument, 400},
      {absl::StatusCode::kPermissionDenied, 403},
      {absl::StatusCode::kResourceExhausted, 429},
-     {absl::StatusCode::kUnavailable, 503}}};
+     {absl::StatusCode::kUnavailable, 503},
+     {absl::StatusCode::kDeadlineExceeded, 503},
+     {absl::StatusCode::kCancelled, 503}}};
 
 // `host` may be a name, and `address` is numeric.
 bool HasAddress(const std::string& host, absl::string_view address) {
@@ -47,27 +51,34 @@ absl::Status Admit(const Quotas& quotas, bool open_to_all, const httplib::Reques
         return HasAddress(member.address.host, peer);
       }))
     return absl::OkStatus();
-  // A member that has only just joined may not be known here yet, and tries again.
-  return {request.has_param("forwarded") ? absl::StatusCode::kUnavailable
-                                         : absl::StatusCode::kPermissionDenied,
-          absl::StrCat(peer, " is not the machine of a member: pass --open-clients where no ",
-                       "stranger reaches this port")};
+  return absl::PermissionDeniedError(
+      absl::StrCat(peer, " is not the machine of a member: pass --open-clients where no ",
+                   "stranger reaches this port"));
 }
 
-// A forwarded request is not forwarded again, so members with different views cannot form a loop.
-absl::StatusOr<int64_t> Take(Quotas& quotas, std::atomic<int>& open,
-                             const httplib::Request& request) {
+Quotas::Answer TakeAndWait(Quotas& quotas, const std::string& tenant, uint32_t amount) {
+  const auto promise = std::make_shared<std::promise<Quotas::Answer>>();
+  std::future<Quotas::Answer> answer = promise->get_future();
+  quotas.Take(tenant, amount,
+              [promise](Quotas::Answer used) { promise->set_value(std::move(used)); });
+  // A message ends within 5 s, unless the group is destroyed first.
+  if (answer.wait_for(std::chrono::seconds(10)) == std::future_status::ready) return answer.get();
+  return absl::UnknownError("the member has stopped before the answer came");
+}
+
+Quotas::Answer Take(Quotas& quotas, std::atomic<int>& open, const httplib::Request& request) {
   uint32_t amount = 1;
   if (request.has_param("amount") && !absl::SimpleAtoi(request.get_param_value("amount"), &amount))
     return absl::InvalidArgumentError("the amount is a whole number from 0 to 4294967295");
   const std::string tenant = request.get_param_value("tenant");
-  if (request.has_param("forwarded")) return quotas.TakeHere(tenant, amount);
   const absl::Cleanup end = [&open] { --open; };
   if (++open > HttpApi::kMaxOpen) return absl::UnavailableError("too many requests are open");
-  return quotas.Take(tenant, amount);
+  const Quotas::Answer used = TakeAndWait(quotas, tenant, amount);
+  // If the database has refused a late write, the second try finds the new owner or the new count.
+  return absl::IsUnavailable(used.status()) ? TakeAndWait(quotas, tenant, amount) : used;
 }
 
-void Answer(const absl::StatusOr<int64_t>& used, httplib::Response& response) {
+void Answer(const Quotas::Answer& used, httplib::Response& response) {
   response.status = used.ok() ? kOk : kUnknown;
   for (const auto& [code, number] : kRefusals) {
     if (used.status().code() == code) response.status = number;
@@ -78,38 +89,6 @@ void Answer(const absl::StatusOr<int64_t>& used, httplib::Response& response) {
 }
 
 }  // namespace
-
-absl::StatusOr<int64_t> HttpPeers::TakeAt(const clusterkit::MemberInfo& owner,
-                                          const std::string& tenant, uint32_t amount) {
-  const auto told = owner.metadata.find(kApiPortKey);
-  int port = 0;
-  if (told == owner.metadata.end() || !absl::SimpleAtoi(told->second, &port))
-    return absl::UnavailableError("the owner has not told its port yet");
-  httplib::Client client(owner.address.host, port);
-  client.set_tcp_nodelay(true);
-  client.set_connection_timeout(std::chrono::milliseconds(500));
-  client.set_read_timeout(std::chrono::seconds(3));
-  const httplib::Result answer = client.Post(
-      "/take",
-      httplib::Params{{"tenant", tenant}, {"amount", absl::StrCat(amount)}, {"forwarded", "1"}});
-  // Only a request that was never sent is safe to repeat.
-  if (answer.error() == httplib::Error::Connection ||
-      answer.error() == httplib::Error::ConnectionTimeout)
-    return absl::UnavailableError("the owner cannot be reached");
-  if (!answer) return absl::UnknownError("the owner has not answered");
-  const absl::string_view text = absl::StripTrailingAsciiWhitespace(answer->body);
-  if (int64_t used = 0; answer->status == kOk && absl::SimpleAtoi(text, &used)) return used;
-  for (const auto& [code, number] : kRefusals) {
-    if (answer->status == number) return absl::Status(code, text);
-  }
-  return absl::UnknownError(text);
-}
-
-void HttpPeers::Pause() { std::this_thread::sleep_for(std::chrono::milliseconds(5)); }
-
-absl::Time HttpPeers::Now() {
-  return absl::UnixEpoch() + absl::FromChrono(std::chrono::steady_clock::now().time_since_epoch());
-}
 
 HttpApi::HttpApi(Quotas& quotas, bool open_to_all) {
   server_.new_task_queue = [] { return new httplib::ThreadPool(size_t{2} * kMaxOpen); };

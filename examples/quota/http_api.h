@@ -1,4 +1,4 @@
-// The quota service over HTTP, for its callers and between its members.
+// The quota service over HTTP.
 //
 //   POST /take?tenant=NAME&amount=N      N is 1 unless it is given, and 0 only reads.
 //
@@ -20,21 +20,9 @@
 
 #include "quotas.h"
 
-// Each member tells the port of its API under this key of its metadata.
-inline constexpr char kApiPortKey[] = "api-port";
-
-class HttpPeers final : public Peers {
- public:
-  absl::StatusOr<int64_t> TakeAt(const clusterkit::MemberInfo& owner, const std::string& tenant,
-                                 uint32_t amount) override;
-  void Pause() override;
-  absl::Time Now() override;
-};
-
 class HttpApi {
  public:
-  // So many requests of callers run at a time, and further ones get 503. As many threads again are
-  // left for forwarded requests, or two busy members would wait for each other.
+  // So many requests run at a time. As many threads again answer further ones with 503.
   static constexpr int kMaxOpen = 64;
 
   // `quotas` outlives this. `open_to_all`: callers are admitted from any machine.

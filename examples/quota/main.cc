@@ -21,6 +21,7 @@
 #include <vector>
 
 #include "../postgres_arbiter/postgres_arbiter.h"
+#include "absl/cleanup/cleanup.h"
 #include "absl/strings/str_cat.h"
 #include "absl/strings/strip.h"
 #include "clusterkit/server/group.h"
@@ -74,8 +75,9 @@ int main(int argc, char** argv) {
   const std::string database = url != nullptr ? url : "";
 
   PostgresLedger ledger(database);
-  HttpPeers peers;
-  Quotas quotas(ledger, peers);
+  httplib::ThreadPool threads(16);
+  Quotas quotas(ledger, [&threads](auto task) { threads.enqueue(std::move(task)); });
+  const absl::Cleanup finish_tasks = [&threads] { threads.shutdown(); };
   HttpApi api(quotas, server.open_clients || server.node.open_bus);
   const absl::Status bound = api.Bind(server.listen_host.value_or(server.host), *api_port);
   if (!bound.ok()) return Fail(bound, 1);
@@ -84,7 +86,8 @@ int main(int argc, char** argv) {
   // The names NAME and quota.NAME have one row, so a rollout between them begins no second group.
   const auto name = absl::StripPrefix(server.cluster_name, "quota.");
   options->arbiter = std::make_shared<PostgresArbiter>(database, absl::StrCat("quota ", name));
-  server.node.details.metadata[kApiPortKey] = absl::StrCat(*api_port);
+  // A caller that asks Client::OwnerOf learns this port, and can go straight to the owner.
+  server.node.details.metadata["api-port"] = absl::StrCat(*api_port);
   server.security = tls->nodes.get();
   server.client_security = tls->clients.get();
   const auto group = clusterkit::Group::Start(*options);

@@ -9,7 +9,7 @@
 #include <vector>
 
 #include "../postgres_arbiter/postgres_connection.h"
-#include "ports.h"
+#include "ledger.h"
 
 // Creates the table `quota_usage` if that is missing.
 class PostgresLedger final : public Ledger {

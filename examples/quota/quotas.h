@@ -5,58 +5,53 @@
 #define CLUSTERKIT_EXAMPLES_QUOTA_QUOTAS_H_
 
 #include <atomic>
+#include <functional>
 #include <iostream>
 #include <map>
 #include <memory>
 #include <mutex>
 #include <string>
+#include <utility>
 #include <vector>
 
 #include "absl/strings/numbers.h"
 #include "absl/strings/str_cat.h"
+#include "absl/strings/str_split.h"
 #include "clusterkit/group_worker.h"
-#include "ports.h"
+#include "ledger.h"
 
 // Thread-safe.
 class Quotas : public clusterkit::GroupWorker {
  public:
   static constexpr size_t kMaxNameBytes = 200, kMaxCached = 100'000;
 
-  Quotas(Ledger& ledger, Peers& peers) : ledger_(ledger), peers_(peers) {}
+  using Answer = absl::StatusOr<std::string>;  // The tenant's count, in decimal digits.
+  // Runs a task on a thread that may wait for the database, as handlers should not.
+  using RunAside = std::function<void(std::function<void()>)>;
 
-  // Adds `amount`, which may be 0, at the tenant's owner, and returns the count.
-  absl::StatusOr<int64_t> Take(const std::string& tenant, uint32_t amount) {
-    if (tenant.size() > kMaxNameBytes) return TakeHere(tenant, amount);  // Which refuses it.
-    for (const absl::Time deadline = peers_.Now() + absl::Seconds(5);;) {
-      const auto owner = group().OwnerOf(tenant);
-      auto used =
-          owner && !owner->self ? peers_.TakeAt(*owner, tenant, amount) : TakeHere(tenant, amount);
-      if (!absl::IsUnavailable(used.status()) || peers_.Now() >= deadline) return used;
-      peers_.Pause();  // The tenant is between two owners.
-    }
-  }
+  Quotas(Ledger& ledger, RunAside run_aside) : ledger_(ledger), run_aside_(std::move(run_aside)) {}
 
-  absl::StatusOr<int64_t> TakeHere(const std::string& name, uint32_t amount) {
-    if (name.empty() || name.size() > kMaxNameBytes)
-      return absl::InvalidArgumentError(
-          absl::StrCat("a tenant has 1 to ", kMaxNameBytes, " bytes"));
+  // Adds `amount`, which may be 0, at the tenant's owner. It may wait for the database.
+  void Take(const std::string& name, uint32_t amount, const std::function<void(Answer)>& done) {
     // A planned move waits until this guard has ended.
     const clusterkit::SlotGuard guard = group().Hold(name);
-    if (!guard) return absl::UnavailableError("this member does not own the tenant");
-    const std::shared_ptr<Tenant> tenant = Visit(guard.slot(), name);
-    const std::lock_guard one_at_a_time(tenant->mutex);
-    if (tenant->token != guard.token()) {  // Another owner may have changed the count.
-      const absl::StatusOr<int64_t> loaded = ledger_.FenceAndLoad(name, guard.token());
-      if (!loaded.ok()) return loaded.status();
-      tenant->used = *loaded;
-      tenant->token = guard.token();
-    }
-    if (amount == 0) return tenant->used;
-    if (tenant->used + amount > Limit()) return absl::ResourceExhaustedError("over the limit");
-    absl::Status saved = ledger_.Save(name, guard.token(), tenant->used, tenant->used + amount);
-    if (saved.ok()) return tenant->used += amount;
-    tenant->token = 0;  // The write may have arrived, so the next request loads again.
-    return saved;
+    if (guard) return done(TakeHere(guard, name, amount));
+    const absl::Status sent = group().Send(name, absl::StrCat(amount, " ", name), done);
+    if (!sent.ok()) done(absl::UnavailableError(sent.message()));
+  }
+
+  void OnMessage(clusterkit::GroupMessage message) override {
+    const std::pair<std::string, std::string> words =
+        absl::StrSplit(message.data(), absl::MaxSplits(' ', 1));
+    uint32_t amount = 0;
+    // A Client can send any bytes to any key.
+    if (!absl::SimpleAtoi(words.first, &amount) ||
+        clusterkit::SlotForKey(words.second) != message.guard().slot())
+      return message.Reply(absl::InvalidArgumentError("send \"AMOUNT TENANT\" to the key TENANT"));
+    run_aside_([this, amount, name = words.second,
+                open = std::make_shared<clusterkit::GroupMessage>(std::move(message))] {
+      open->Reply(TakeHere(open->guard(), name, amount));
+    });
   }
 
   // Call it every five seconds. An idle slot counts a little, so that a few requests move nothing.
@@ -93,6 +88,26 @@ class Quotas : public clusterkit::GroupWorker {
   // A tenant that a request still uses must stay, or the next request would count beside it.
   static bool IsIdle(const std::shared_ptr<Tenant>& tenant) { return tenant.use_count() == 1; }
 
+  Answer TakeHere(const clusterkit::SlotGuard& guard, const std::string& name, uint32_t amount) {
+    if (name.empty() || name.size() > kMaxNameBytes)
+      return absl::InvalidArgumentError(
+          absl::StrCat("a tenant has 1 to ", kMaxNameBytes, " bytes"));
+    const std::shared_ptr<Tenant> tenant = Visit(guard.slot(), name);
+    const std::lock_guard one_at_a_time(tenant->mutex);
+    if (tenant->token != guard.token()) {  // Another owner may have changed the count.
+      const absl::StatusOr<int64_t> loaded = ledger_.FenceAndLoad(name, guard.token());
+      if (!loaded.ok()) return loaded.status();
+      tenant->used = *loaded;
+      tenant->token = guard.token();
+    }
+    if (amount == 0) return absl::StrCat(tenant->used);
+    if (tenant->used + amount > Limit()) return absl::ResourceExhaustedError("over the limit");
+    absl::Status saved = ledger_.Save(name, guard.token(), tenant->used, tenant->used + amount);
+    if (saved.ok()) return absl::StrCat(tenant->used += amount);
+    tenant->token = 0;  // The write may have arrived, so the next request loads again.
+    return saved;
+  }
+
   std::shared_ptr<Tenant> Visit(clusterkit::SlotId slot, const std::string& name) {
     const std::lock_guard lock(mutex_);
     ++requests_[slot.value];
@@ -109,7 +124,7 @@ class Quotas : public clusterkit::GroupWorker {
   }
 
   Ledger& ledger_;
-  Peers& peers_;
+  const RunAside run_aside_;
   std::atomic<int64_t> last_limit_ = 1'000'000;
   std::mutex mutex_;  // Guards the next two.
   std::map<std::string, std::shared_ptr<Tenant>> tenants_;

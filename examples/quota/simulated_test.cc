@@ -10,6 +10,7 @@
 #include <iostream>
 #include <map>
 #include <memory>
+#include <optional>
 #include <string>
 #include <utility>
 
@@ -20,8 +21,8 @@ namespace {
 
 namespace sim = clusterkit::sim;
 
-// The database and the network of all workers.
-struct World : Ledger, Peers {
+// The workers and their database.
+struct World : Ledger {
   explicit World(bool fences) : fences_on_load(fences) {}
 
   absl::StatusOr<int64_t> FenceAndLoad(const std::string& tenant, uint64_t token) override {
@@ -41,12 +42,14 @@ struct World : Ledger, Peers {
     return absl::OkStatus();
   }
 
-  absl::StatusOr<int64_t> TakeAt(const clusterkit::MemberInfo& owner, const std::string& tenant,
-                                 uint32_t amount) override {
-    return group.CallAt(owner.address, [&](Quotas& peer) { return peer.TakeHere(tenant, amount); });
+  // Lets time pass until the answer has come. A worker that crashes never gives one.
+  absl::Status Take(Quotas& worker, const std::string& tenant, uint32_t amount) {
+    const auto result = std::make_shared<std::optional<absl::Status>>();
+    worker.Take(tenant, amount, [result](const Quotas::Answer& used) { *result = used.status(); });
+    for (int step = 0; step < 1000 && !*result; ++step)
+      group.Advance(absl::Milliseconds(5)).IgnoreError();
+    return result->value_or(absl::UnknownError("no answer has come"));
   }
-  void Pause() override { group.Advance(absl::Milliseconds(5)).IgnoreError(); }
-  absl::Time Now() override { return absl::UnixEpoch() + group.elapsed(); }
 
   struct Row {
     uint64_t token = 0;
@@ -55,7 +58,8 @@ struct World : Ledger, Peers {
   const bool fences_on_load;
   std::map<std::string, Row> rows;
   std::function<void()> before_next_save;
-  sim::SimulatedGroup<Quotas> group{[this] { return std::make_unique<Quotas>(*this, *this); }};
+  sim::SimulatedGroup<Quotas> group{
+      [this] { return std::make_unique<Quotas>(*this, [](const auto& task) { task(); }); }};
 };
 
 void Must(const absl::Status& status) {
@@ -70,36 +74,38 @@ int64_t FreezeBeforeWrite(bool fences_on_load) {
   sim::SimulatedGroup<Quotas>& group = world.group;
   Must(group.Start({.members = 3}));
   Quotas* first = group.OwnerOf("acme");
-  Must(first->Take("acme", 1).status());
+  Must(world.Take(*first, "acme", 1));
 
   // The owner holds its guard, and is about to write the count 2.
   world.before_next_save = [&] {
     Must(group.Freeze(first));
-    Must(group.Settle());                                   // Another worker gains the tenant,
-    Must(group.OwnerOf("acme")->Take("acme", 0).status());  // and loads the count 1.
+    Must(group.Settle());                                 // Another worker gains the tenant,
+    Must(world.Take(*group.OwnerOf("acme"), "acme", 0));  // and loads the count 1.
     Must(group.Resume(first));
   };
   // If the ledger refuses the late write, the caller tries again at the new owner.
-  if (!first->TakeHere("acme", 1).ok()) Must(group.OwnerOf("acme")->Take("acme", 1).status());
-  Must(group.OwnerOf("acme")->Take("acme", 1).status());
+  if (!world.Take(*first, "acme", 1).ok()) Must(world.Take(*group.OwnerOf("acme"), "acme", 1));
+  Must(world.Take(*group.OwnerOf("acme"), "acme", 1));
   return world.rows["acme"].used;
 }
 
 absl::Status NoWriteIsLost(sim::CampaignRun& run) {
   World world(/*fences=*/std::getenv("NO_FENCE_ON_LOAD") == nullptr);
-  std::map<std::string, int64_t> acknowledged;
+  std::map<std::string, int64_t> acknowledged, in_doubt;
   absl::Status played = world.group.Play(run, [&](Quotas& worker, clusterkit::Rng& rng) {
     const std::string tenant = absl::StrCat("tenant-", rng.Below(20));
     const uint32_t amount = rng.Chance(200) ? 1 : 0;  // Most requests only read.
-    const bool answered = worker.Take(tenant, amount).ok();
-    if (answered) acknowledged[tenant] += amount;
-    return answered;
+    const absl::Status result = world.Take(worker, tenant, amount);
+    acknowledged[tenant] += result.ok() ? amount : 0;
+    in_doubt[tenant] += absl::IsUnknown(result) ? amount : 0;
+    return result.ok();
   });
   if (!played.ok()) return played;
   for (const auto& [tenant, sum] : acknowledged) {
-    if (world.rows[tenant].used == sum) continue;
-    return absl::DataLossError(absl::StrCat("the ledger has ", world.rows[tenant].used, " for ",
-                                            tenant, ", and ", sum, " were acknowledged"));
+    const int64_t used = world.rows[tenant].used;
+    if (used >= sum && used <= sum + in_doubt[tenant]) continue;
+    return absl::DataLossError(absl::StrCat("the ledger has ", used, " for ", tenant, ", and ", sum,
+                                            " were acknowledged"));
   }
   return absl::OkStatus();
 }

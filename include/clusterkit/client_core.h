@@ -209,6 +209,9 @@ class ClientCore {
     std::optional<std::string> until_not = {};
     std::optional<absl::Duration> max_age = {};
     bool page = false;
+    // With `write`: a message to a group. Nobody would recognize a repetition, so the call ends in
+    // Unknown as soon as an attempt may have been executed.
+    bool message = false;
   };
 
   struct CallId {

@@ -170,6 +170,7 @@ struct JobDetails {
   std::optional<uint64_t> backup = {};
   // Opaque text that names the state machine calls which were running when the node crashed.
   std::string suspected_calls = {};
+  int weight = 100;  // Of a member of a group: see Ownership::weight.
   friend bool operator==(const JobDetails&, const JobDetails&) = default;
 };
 

@@ -8,6 +8,7 @@
 #ifndef CLUSTERKIT_GROUP_HANDLE_H_
 #define CLUSTERKIT_GROUP_HANDLE_H_
 
+#include <cstddef>
 #include <cstdint>
 #include <functional>
 #include <map>
@@ -21,6 +22,7 @@
 
 #include "absl/functional/any_invocable.h"
 #include "absl/status/status.h"
+#include "absl/status/statusor.h"
 #include "absl/time/time.h"
 #include "clusterkit/slot.h"
 #include "clusterkit/types.h"
@@ -46,6 +48,13 @@ namespace clusterkit {
 struct Grant {
   SlotSet slots;
   uint64_t token = 0;  // Above zero, and below 2^63.
+  // These two are set only when a member of a group gains slots. `from` is the former owner, if one
+  // is known, and may be this member. `previous_token` is the token under which the slots were last
+  // served: what you keep from that token is up to date, because no other process has served the
+  // slots since. It is zero after a failure of the former owner, and if the state of a
+  // StatefulWorker has not arrived.
+  std::optional<NodeId> from = {};
+  uint64_t previous_token = 0;
 };
 
 // The callbacks that report changes of ownership. Any of them may be null. If a handler throws, the
@@ -123,6 +132,42 @@ class [[nodiscard]] SlotGuard {
   SlotId slot_, counted_at_;
 };
 
+// A message for a key that this member owns: see GroupHandle::Send and GroupWorker::OnMessage. It
+// holds a guard on the key's slot until you reply, which you may do later and from any thread.
+//
+// Only one thread may use a message at a time. A message may outlive its group.
+class GroupMessage {
+ public:
+  static constexpr size_t kMaxBytes = size_t{1} << 20;  // Of a message, and of a reply.
+
+  GroupMessage(GroupMessage&& other) noexcept = default;
+  GroupMessage& operator=(GroupMessage other) noexcept {
+    member_.swap(other.member_);
+    std::swap(guard_, other.guard_);
+    data_.swap(other.data_);
+    std::swap(number_, other.number_);
+    return *this;
+  }
+  ~GroupMessage();  // If you have not replied, the sender gets Unknown.
+
+  const std::string& data() const { return data_; }
+  // If you wait for something before you reply, check the guard before you touch your state again.
+  const SlotGuard& guard() const { return guard_; }
+  // Sends the answer or the error to the sender, and ends the guard. If the guard is false by now,
+  // or the error is DeadlineExceeded or Cancelled, the sender gets Unknown instead. Further calls
+  // have no effect.
+  void Reply(absl::StatusOr<std::string> answer);
+
+ private:
+  friend class Messenger;
+  GroupMessage() = default;
+
+  std::shared_ptr<MemberState> member_;  // Null after the reply.
+  SlotGuard guard_;
+  std::string data_;
+  uint64_t number_ = 0;
+};
+
 // Describes one member of the group.
 struct MemberInfo {
   NodeId id;
@@ -131,6 +176,7 @@ struct MemberInfo {
   // The map may still be empty for a moment after the member has joined.
   std::map<std::string, std::string> metadata;
   bool self = false;  // Whether this is the local member.
+  int weight = 100;   // See GroupHandle::SetWeight.
   friend bool operator==(const MemberInfo&, const MemberInfo&) = default;
 };
 
@@ -158,6 +204,11 @@ struct SlotLoad {
 // members. After the member has left, the handle keeps the member's last view of the group.
 class GroupHandle {
  public:
+  static constexpr size_t kMaxOpenMessages = 4096;  // That a member has sent, and that it handles.
+  static constexpr size_t kMaxOpenMessageBytes = size_t{64} << 20;  // Likewise.
+
+  using OnReply = absl::AnyInvocable<void(absl::StatusOr<std::string>)>;
+
   GroupHandle() = default;  // A handle that belongs to no group.
 
   // Returns a guard with the slot's token if this member owns the slot now and no planned move of
@@ -191,6 +242,42 @@ class GroupHandle {
   // joining member receives the configuration before it owns a slot.
   std::shared_ptr<const VersionedConfig> Config() const;
 
+  // --- Calls that end later ----------------------------------------------------------------------
+  // If one of these returns OK, `done` is called once, like a handler, unless handlers have ceased
+  // because you have destroyed the Node or the Group (see ~Group). `done` may be null. If the call
+  // returns an error, nothing has happened, and `done` is not called. FailedPrecondition means that
+  // the member has not been started, or is about to end.
+  //
+  // Sends `message` to GroupWorker::OnMessage at the owner of the key, which may be this member.
+  // The key itself is not sent. While the slot moves, the call waits. A message is handled at most
+  // once, and messages may overtake each other. `timeout` is from 1 ms to one minute.
+  //
+  // `done` gets the handler's reply, or one of these errors:
+  // - Unknown: the message may have been handled, or may still be.
+  // - DeadlineExceeded or Cancelled: no handler has got the message, and the text says why.
+  // Send returns InvalidArgument for a message above GroupMessage::kMaxBytes, and ResourceExhausted
+  // at the limits on open messages.
+  absl::Status Send(SlotId slot, std::string message, OnReply done,
+                    absl::Duration timeout = absl::Seconds(5)) const;
+  absl::Status Send(std::string_view key, std::string message, OnReply done,
+                    absl::Duration timeout = absl::Seconds(5)) const {
+    return Send(SlotForKey(key), std::move(message), std::move(done), timeout);
+  }
+  // Works like Node::SetConfig, from any thread. `done` gets the errors of its limits too.
+  absl::Status SetConfigAsync(std::string value, std::optional<uint64_t> if_version,
+                              absl::AnyInvocable<void(absl::StatusOr<uint64_t>)> done) const;
+  // Replaces a named value that all members share, if it is `expected` now. A value that was never
+  // set is empty, and an empty value takes no room. A name has 1 to 255 bytes. Up to 256 values and
+  // their names share the 16 KiB of the configuration. Each change is a decision of the voters, so
+  // make a few in a second at most.
+  //
+  // `done` gets OK, Aborted if the value was another, or ResourceExhausted at a limit. After
+  // DeadlineExceeded and Unknown, the change may take effect or not.
+  absl::Status CompareAndSet(std::string name, std::string expected, std::string desired,
+                             absl::AnyInvocable<void(absl::Status)> done) const;
+  // Returns the newest value of that name that this member has received.
+  std::string Value(std::string_view name) const;
+
   // --- Partitions: see Ownership::partitions ---------------------------------------------------
   // A partition is a fixed set of slots that always move together. Partitions are numbered from 0.
   // In a group without partitions, each slot counts as one partition.
@@ -213,6 +300,14 @@ class GroupHandle {
   void TakeSlots();
   // Returns whether YieldSlots() is in effect.
   bool yields() const;
+  // These two change what the member was started with, until its process ends. The other members
+  // learn of the change a moment later. `weight` is from 1 to 10,000: see Ownership::weight. An
+  // empty `value` removes the key from MemberInfo::metadata, whose limits NodeDetails has. Both
+  // return InvalidArgument, and FailedPrecondition as ReportLoad does.
+  absl::Status SetWeight(int weight);
+  absl::Status SetMetadata(std::string key, std::string value);
+  // While this is false, a Group fails the probe /readyz. The member keeps its slots.
+  void SetReady(bool ready);
   // Reports the load on this member's slots, so that the group balances load instead of the number
   // of slots. Call it every few seconds, as Node::ReportLoad describes. Returns InvalidArgument if
   // an entry is out of range (see SlotLoad), and FailedPrecondition if the member has not joined or

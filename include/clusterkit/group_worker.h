@@ -15,16 +15,20 @@
 #include <functional>
 #include <memory>
 #include <optional>
+#include <string>
 #include <string_view>
 #include <vector>
 
 #include "absl/functional/any_invocable.h"
+#include "absl/status/status.h"
 #include "clusterkit/arbiter.h"
 #include "clusterkit/group_handle.h"
 #include "clusterkit/options.h"
 #include "clusterkit/types.h"
 
 namespace clusterkit {
+
+class StatefulWorker;
 
 // Put a pointer to your worker into Group::Options::worker or Ownership::worker. A worker serves
 // one member at a time, and must outlive that Group or Node. The functions whose names begin with
@@ -53,9 +57,43 @@ class GroupWorker {
   virtual void OnConfig(uint64_t /*version*/, std::string_view /*value*/) {}
   // Is called when the list of members has changed. See Ownership::on_members.
   virtual void OnMembers(const std::vector<MemberInfo>& /*members*/) {}
+  // Is called with each message that GroupHandle::Send or Client::Send has sent to a key of this
+  // member. The default implementation replies Unimplemented.
+  virtual void OnMessage(GroupMessage message);
 
  private:
+  friend class StatefulWorker;
+  friend class WorkerCalls;
+  virtual StatefulWorker* stateful() { return nullptr; }
+
   GroupHandle group_;
+};
+
+// A worker that keeps the state of its slots in memory. The library moves that state with the slots
+// in each planned move, and a member gains a slot only when the slot's state is complete. A member
+// that regains slots which nobody else has served keeps their state. After a failure of its owner,
+// a slot begins empty. docs/state_in_memory.md is the manual.
+//
+// These three functions are handlers too. The member has no token for the slots that they get. Do
+// not erase state in OnLost or OnRevoked, because it may still be needed.
+class StatefulWorker : public GroupWorker {
+ public:
+  // A slot whose export exceeds one of these limits, or lasts longer than
+  // GrantHandlers::release_timeout, begins empty at its next owner, and both members log why.
+  static constexpr size_t kMaxPieceBytes = size_t{4} << 20;
+  static constexpr size_t kMaxSlotBytes = size_t{1} << 30;
+
+  // Removes one piece of the slot's state, such as one object, and returns it as bytes. Return
+  // nullopt when nothing is left. The library asks only as fast as the next owner imports.
+  virtual std::optional<std::string> Export(SlotId slot) = 0;
+  // Adds a piece that Export has returned at the former owner, which may run another release of
+  // your program. Pieces come in their order. After an error or an exception the slot begins empty.
+  virtual absl::Status Import(SlotId slot, std::string_view piece) = 0;
+  // Erases all state of these slots, which may have none.
+  virtual void Drop(const SlotSet& slots) = 0;
+
+ private:
+  StatefulWorker* stateful() final { return this; }
 };
 
 // The settings with which a Node becomes a member of a group. A program that uses Group sets

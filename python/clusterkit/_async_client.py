@@ -60,6 +60,12 @@ class AsyncClient(HandleOwner):
         """Has the state machine apply a record, once. A failover may undo a `fast` write."""
         return await self._run(self._handle.write(target, record, timeout, fast))
 
+    async def send(self, target: Target, message: Data, *,
+                   timeout: Optional[float] = None) -> bytes:
+        """Passes a message to the target's owner in a group, and returns the reply. A message that
+        may have arrived is not repeated, so the failure of its owner raises Unknown."""
+        return await self._run(self._handle.send(target, message, timeout))
+
     async def read(self, target: Target, query: Data, *, timeout: Optional[float] = None,
                    fast: bool = False, until_not: Optional[Data] = None,
                    max_age: Optional[float] = None) -> bytes:

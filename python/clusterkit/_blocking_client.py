@@ -78,6 +78,11 @@ class Client(HandleOwner):
         """See AsyncClient.write."""
         return self._run(self._handle.write(target, record, timeout, fast), stop)
 
+    def send(self, target: Target, message: Data, *, timeout: Optional[float] = None,
+             stop: Optional[Stop] = None) -> bytes:
+        """See AsyncClient.send."""
+        return self._run(self._handle.send(target, message, timeout), stop)
+
     def read(self, target: Target, query: Data, *, timeout: Optional[float] = None,
              fast: bool = False, until_not: Optional[Data] = None,
              max_age: Optional[float] = None, stop: Optional[Stop] = None) -> bytes:

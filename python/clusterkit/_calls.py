@@ -17,11 +17,12 @@ class Call:
     def __init__(self, slot: int, deadline: float, data: bytes = b"", *, write: bool = False,
                  fast: bool = False, owner: bool = False, page: bool = False,
                  until_not: Optional[bytes] = None, max_age: Optional[float] = None,
-                 connect: bool = False) -> None:
+                 connect: bool = False, message: bool = False) -> None:
         self.slot, self.deadline, self.data = slot, deadline, data
         self.write, self.fast, self.owner, self.page = write, fast, owner, page
         self.until_not, self.max_age = until_not, max_age
         self.connect = connect  # Instead of a request: wait until some node has greeted.
+        self.message = message  # A write to a group, where nobody would recognize a repeat.
         self.waits = until_not is not None
         self.size = len(data) + len(until_not or b"")
 

@@ -195,6 +195,8 @@ class Core:
         self._retry(call, reason, now, at_once=call.hops <= _FREE_HOPS)
 
     def _retry(self, call: Call, reason: str, now: float, at_once: bool = False) -> None:
+        if call.message and call.in_doubt:
+            return self._fail(call, Code.UNKNOWN, reason, now)
         if not call.in_doubt:
             call.since = None  # No shard has seen it, so it is as good as new.
         call.reason, call.renewed_at = reason, -math.inf
@@ -331,7 +333,7 @@ class Core:
             if now >= contacts.table_at:
                 contacts.ping(late, now)
         node = self._next_node(call, now)
-        if not node or node is late.node:
+        if not node or node is late.node or call.message:
             return
         if link := node.ready_link():
             call.in_doubt = call.write
@@ -344,7 +346,10 @@ class Core:
             return self._fail(call, Code.INVALID_ARGUMENT,
                               f"a request of {call.size} bytes, the limit is {most} "
                               "(ServiceOptions::max_request_bytes)", now)
-        if call.write and call.since is None:
+        if call.message and self.contacts.lasting_id % 2 == 1:  # The id of a group is even.
+            return self._fail(call, Code.INVALID_ARGUMENT,
+                              "a service takes no messages: call write or read", now)
+        if call.write and not call.message and call.since is None:
             origin, until = self._hints.get(call.slot, (0, -math.inf))
             since = (origin if now < until else link.clock_origin) + int(now * 1e9)
             call.since = min(since, 2**63 - 1)

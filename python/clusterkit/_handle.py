@@ -89,6 +89,9 @@ class Handle:
     def write(self, target: Target, record: Data, timeout: Optional[float], fast: bool) -> Call:
         return self._call(target, timeout, record, write=True, fast=bool(fast))
 
+    def send(self, target: Target, message: Data, timeout: Optional[float]) -> Call:
+        return self._call(target, timeout, message, write=True, message=True)
+
     def read(self, target: Target, query: Data, timeout: Optional[float], fast: bool,
              until_not: Optional[Data], max_age: Optional[float]) -> Call:
         kinds = bool(fast) + (until_not is not None) + (max_age is not None)

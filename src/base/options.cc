@@ -97,6 +97,7 @@ Options Options::ForGroup() {
   options.quick_detection = true;
   options.voting = Voting::kAlways;
   options.require_full_coverage = options.allow_replica_migration = false;
+  options.max_frame_bytes = size_t{2} << 20;  // The metadata of the largest group fits into it.
   return options;
 }
 

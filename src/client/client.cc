@@ -465,6 +465,19 @@ absl::StatusOr<Client::Owner> Client::OwnerOf(Target target, const CallOptions& 
                               impl_->Await({.slot = target.slot, .owner = true}, options));
   return client::ParseOwner(text);
 }
+Client::Result Client::Send(Target target, std::string message, const CallOptions& options) {
+  return impl_->Await(
+      {.slot = target.slot, .write = true, .data = std::move(message), .message = true}, options);
+}
+absl::Status Client::SendAsync(Target target, std::string message, Done done,
+                               const CallOptions& options) {
+  return impl_->SubmitAsync({.slot = target.slot,
+                             .write = true,
+                             .data = std::move(message),
+                             .done = std::move(done),
+                             .message = true},
+                            options);
+}
 absl::Status Client::WriteAsync(Target target, std::string record, Done done,
                                 const CallOptions& options) {
   return impl_->SubmitAsync(

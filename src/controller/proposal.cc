@@ -36,6 +36,28 @@ void Strike(ShardDescriptor& shard, const SlotSet& slots) {
   std::erase_if(shard.exports, [](const Export& entry) { return entry.slots.Empty(); });
 }
 
+void EndTenure(ShardDescriptor& shard) {
+  shard.tenure = 0;
+  shard.arrivals.clear();
+}
+
+// REQUIRES: the shard has just got a new config epoch.
+void BeginTenure(ShardDescriptor& shard) {
+  EndTenure(shard);
+  shard.tenure = shard.config_epoch.value;
+}
+
+// Arrivals stay until their members confirm them, and the metadata must still fit into a frame.
+bool HasTooManyArrivals(const Content& content, const ShardDescriptor& grown) {
+  constexpr size_t kMaxBytes = 512 << 10, kBytesOfEntry = 64, kBytesOfRun = 6;
+  size_t bytes = 0;
+  for (const ShardDescriptor& shard : content.shards) {
+    for (const Succession& one : shard.arrivals)
+      bytes += kBytesOfEntry + kBytesOfRun * one.slots.Ranges().size();
+  }
+  return bytes > kMaxBytes || grown.arrivals.size() > kMaxSuccessions;
+}
+
 bool Names(const CopySet& set, const NodeId& node) { return !set.open() && set.AdmitsCopyAt(node); }
 
 }  // namespace
@@ -305,6 +327,10 @@ SlotSet Proposal::Importable(const ShardDescriptor& target, uint64_t told) const
 
 bool Proposal::IsDue(const NodeId& sender, const MetadataCommand& command) const {
   const Member* member = content_.Find(sender);
+  // A member that leaves may have been given slots meanwhile, and must say where their state is.
+  if (member != nullptr && content_.group && command.kind == Kind::kForget &&
+      command.node == sender && !content_.ShardOf(sender)->slots.Empty())
+    return false;
   return member != nullptr && member->last_command == command.after && command.id != command.after;
 }
 
@@ -477,11 +503,18 @@ void Proposal::Answer(const Report& member) {
     // The shard keeps its slots: the former process is dead, or is the one that asks.
     ShardDescriptor& elected = ShardOf(id);
     elected.term = elected.config_epoch = NextEpoch();
+    if (elected.elected_process != member.process || elected.tenure == 0) BeginTenure(elected);
     elected.elected_process = member.process;
     changed_ = true;
     return;
   }
-  const bool resigned = owner.state == State::kResigned && !shard.slots.Empty();
+  if (shard.tenure == 0 && shard.elected_process == member.process) {
+    ShardOf(id).tenure = NextEpoch().value;  // A merge or a controller of release 0.4 has ended it.
+    changed_ = true;
+  }
+  // A member must have seen all slots that it gives up, or it could not say where their state is.
+  const bool resigned = owner.state == State::kResigned && !shard.slots.Empty() &&
+                        owner.config_epoch == shard.config_epoch;
   const bool released = shard.revocation && shard.revocation->at == owner.released;
   const bool keeps = shard.revocation && owner.kept && shard.revocation->at == owner.kept->at;
   if (!resigned && !released && !keeps) return;
@@ -491,17 +524,52 @@ void Proposal::Answer(const Report& member) {
   freed.slots.Remove(slots);
   freed.revocation.reset();
   if (!slots.Empty()) freed.config_epoch = NextEpoch();
+  for (const Succession& told : owner.successions) {
+    Vacate(told.from, Common(told.slots, slots));
+    slots.Remove(told.slots);
+  }
+  Vacate({id}, slots);
   changed_ = true;
+}
+
+void Proposal::Vacate(const Origin& from, const SlotSet& slots) {
+  if (!slots.Empty() && content_.vacancies.size() < kMaxSuccessions)
+    content_.vacancies.push_back({from, slots});
+}
+
+void Proposal::Confirm(const Report& member) {
+  const ShardDescriptor& shard = *content().ShardOf(member.id.node);
+  const auto is_seen = [&](const Succession& one) { return one.at <= member.owner->config_epoch; };
+  if (shard.elected_process == member.process && member.owner->term == shard.term &&
+      std::ranges::any_of(shard.arrivals, is_seen))
+    std::erase_if(ShardOf(member.id.node).arrivals, is_seen);
+}
+
+void Proposal::ForgetOrigins() {
+  Edit().vacancies.clear();
+  for (ShardDescriptor& shard : content_.shards) EndTenure(shard);
 }
 
 void Proposal::Configure(const NodeId& member, const ConfigRequest& request) {
   const uint64_t last = content().Find(member)->config_answer.value_or(ConfigAnswer()).id;
   if (request.after != last || request.id == last) return;
-  const uint64_t version = content_.config != nullptr ? content_.config->version : 0;
-  const bool holds = request.if_version.value_or(version) == version;
-  Edit().Find(member)->config_answer = {request.id, holds ? version + 1 : 0};
-  if (holds)
-    content_.config = std::make_shared<GroupConfig>(GroupConfig{version + 1, request.value});
+  GroupConfig next = content_.config != nullptr ? *content_.config : GroupConfig();
+  const uint64_t version = next.VersionOfValue();
+  const std::string& name = request.expected.name;
+  const bool holds = name.empty() ? request.if_version.value_or(version) == version
+                                  : next.Find(name) == request.expected.value.bytes;
+  ++next.version;
+  if (name.empty()) {
+    next.value = request.value;
+    next.value_version.reset();
+  } else {
+    std::erase_if(next.named, [&](const NamedValue& one) { return one.name == name; });
+    if (!request.value.bytes.empty()) next.named.push_back({name, request.value});
+    next.value_version = version;
+  }
+  const bool applies = holds && next.IsSound();
+  Edit().Find(member)->config_answer = {request.id, applies ? next.version : 0, holds && !applies};
+  if (applies) content_.config = std::make_shared<GroupConfig>(std::move(next));
 }
 
 void Proposal::Revoke(const NodeId& member, SlotRuns slots) {
@@ -513,6 +581,8 @@ void Proposal::Seize(const NodeId& member, bool fenced) {
   changed_ = true;
   ShardDescriptor& shard = ShardOf(member);
   if (fenced && !shard.slots.Empty()) content_.fences.push_back({number_, member, shard.slots});
+  Vacate({.owner = member, .tenure = shard.tenure}, shard.slots);
+  EndTenure(shard);
   shard.slots = {};
   shard.revocation.reset();
   Appoint(shard, member);
@@ -528,6 +598,18 @@ void Proposal::Give(const NodeId& member, const SlotRuns& slots) {
   ShardDescriptor& shard = ShardOf(member);
   shard.slots.Add(slots);
   shard.config_epoch = NextEpoch();
+  if (shard.tenure == 0) BeginTenure(shard);
+  SlotSet unknown = slots;
+  for (Succession& vacancy : content_.vacancies) {
+    if (!vacancy.slots.Intersects(unknown)) continue;
+    const SlotSet arriving = Common(vacancy.slots, unknown);
+    shard.arrivals.push_back({vacancy.from, arriving, shard.config_epoch});
+    vacancy.slots.Remove(arriving);
+    unknown.Remove(arriving);
+  }
+  std::erase_if(content_.vacancies, [](const Succession& one) { return one.slots.Empty(); });
+  if (!unknown.Empty()) shard.arrivals.push_back({{}, unknown, shard.config_epoch});
+  if (HasTooManyArrivals(content_, shard)) BeginTenure(shard);
 }
 
 void Proposal::RaiseTokens(uint64_t above) {
@@ -541,14 +623,25 @@ void Proposal::Inherit(const CarryOver& carry_over) {
     RaiseTokens(carry_over.token + kEpochGap);
     content.renewed_above = content.GreatestToken();
     for (ShardDescriptor& shard : content.shards) shard.term = shard.config_epoch = NextEpoch();
+    ForgetOrigins();
   }
   const std::shared_ptr<const GroupConfig> own = content.config, theirs = carry_over.config;
   if (!Supersedes(content, theirs)) {
-    content.config = std::make_shared<GroupConfig>(
-        GroupConfig{theirs->version + 1, (own != nullptr ? own : theirs)->value});
+    GroupConfig both = own != nullptr ? *own : *theirs;
+    if (both.VersionOfValue() == 0) {  // The group has only named values.
+      GroupConfig with_value{both.version, theirs->value, both.named};
+      if (theirs->VersionOfValue() != 0 && with_value.IsSound()) both = std::move(with_value);
+    }
+    for (const NamedValue& one : theirs->named) {
+      if (!both.Find(one.name).empty()) continue;
+      both.named.push_back(one);
+      if (!both.IsSound()) both.named.pop_back();
+    }
+    content.config = both.Renumbered(theirs->version + 1);
   }
   if (!carry_over.yielded || content.merge.cluster == carry_over.cluster) return;
-  const bool dropped = own != nullptr && theirs != nullptr && own->value != theirs->value;
+  const bool dropped =
+      theirs != nullptr && theirs->VersionOfValue() != 0 && content.config->value != theirs->value;
   content.merge = {content.merge.count + 1, carry_over.cluster, dropped};
 }
 

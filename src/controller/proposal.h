@@ -86,6 +86,12 @@ class Proposal {
   // --- Groups ------------------------------------------------------------------------------------
   // Grants the term, the release and the configuration that a member's report asks for.
   void Answer(const Report& member);
+  // Changes the configuration, or with a name in the request a named value.
+  void Configure(const NodeId& member, const ConfigRequest& request);
+  // Drops the arrivals that a member has seen.
+  void Confirm(const Report& member);
+  // Another group may have served any slot, so no state that a member keeps counts any more.
+  void ForgetOrigins();
   // Asks a member to release slots. REQUIRES: its shard has no revocation.
   void Revoke(const NodeId& member, SlotRuns slots);
   // Takes all slots from a member, and ends its term and its lease. Unless the slots are `fenced`,
@@ -102,7 +108,7 @@ class Proposal {
 
  private:
   void EvictAll(const NodeId& node);
-  void Configure(const NodeId& member, const ConfigRequest& request);
+  void Vacate(const Origin& from, const SlotSet& slots);
   absl::Status Carry(const NodeId& sender, const MetadataCommand& command);
   absl::Status ChangeSlots(const NodeId& sender, const MetadataCommand& command);
   absl::Status Replicate(const NodeId& sender, const MetadataCommand& command);

@@ -136,8 +136,8 @@ VersionPtr NextGeneration(const Version& base, const MemberId& maker, uint64_t c
   if (!content.group)
     content.token_base = std::min(content.token_base + content.epoch.value, kGreatestSound);
   if (const std::shared_ptr<const GroupConfig> last = content.config)
-    content.config =
-        std::make_shared<GroupConfig>(GroupConfig{last->version + kEpochGap, last->value});
+    content.config = last->Renumbered(last->version + kEpochGap);
+  if (content.group) proposal.ForgetOrigins();
   proposal.Reassign(maker);
   content.removed_at = base.stamp.number + 1;
   for (ShardDescriptor& shard : content.shards) {

@@ -17,6 +17,17 @@ absl::Status CheckHandlers(const GrantHandlers& handlers) {
       "release_timeout is ", absl::FormatDuration(timeout), ": 1ms to 1h are allowed"));
 }
 
+absl::Status CallHandler(const char* name, absl::AnyInvocable<void()> call) {
+  absl::Status thrown = Guarded([&call] {
+    call();
+    return absl::OkStatus();
+  });
+  if (thrown.ok()) return thrown;
+  return absl::InternalError(absl::StrCat("the handler ", name, " has ended in an ",
+                                          thrown.message(),
+                                          "; the node goes on as if it had returned"));
+}
+
 GrantDispatcher::GrantDispatcher(GrantHandlers handlers, Ports ports,
                                  std::shared_ptr<TokenTable> table)
     : handlers_(std::move(handlers)), ports_(std::move(ports)), table_(std::move(table)) {
@@ -78,15 +89,8 @@ bool GrantDispatcher::DeliverAll() {
     calls_.pop_front();
     if (calls_.empty()) last_lost_ = nullptr;
     const Instant began = ports_.now();
-    const absl::Status thrown = Guarded([&call] {
-      call.run();
-      return absl::OkStatus();
-    });
-    if (!thrown.ok()) {
-      Say(absl::InternalError(absl::StrCat("the handler ", call.name, " has ended in an ",
-                                           thrown.message(),
-                                           "; the node goes on as if it had returned")));
-    }
+    if (const absl::Status thrown = CallHandler(call.name, std::move(call.run)); !thrown.ok())
+      Say(thrown);
     if (ports_.now() - began < kSlow) continue;
     Say(absl::DeadlineExceededError(absl::StrCat(
         "the handler ", call.name, " has held the node's thread for more than ",

@@ -25,6 +25,9 @@ class GuardCounts;
 // InvalidArgument, with the range.
 absl::Status CheckHandlers(const GrantHandlers& handlers);
 
+// Returns the warning to give if the handler throws.
+absl::Status CallHandler(const char* name, absl::AnyInvocable<void()> call);
+
 // Calls wait in a queue until Deliver(), because a handler may call the node or the service. Loop
 // thread only.
 class GrantDispatcher {

@@ -101,7 +101,8 @@ void Grants::Assign(const SlotSet& kept, const SlotSet& leaving, uint64_t token,
   held_.Add(gained.slots);
   granted_[token].Add(gained.slots);
   dispatcher_.table()->Set(gained.slots, holder_, token);
-  dispatcher_.Gained(gained);
+  if (!listener_.on_gain) return dispatcher_.Gained(gained);
+  for (const Grant& part : listener_.on_gain(gained)) dispatcher_.Gained(part);
 }
 
 void Grants::Lose(const SlotSet& slots) {
@@ -119,6 +120,7 @@ void Grants::Lose(const SlotSet& slots) {
 
 void Grants::End(const SlotSet& slots) {
   dispatcher_.table()->Clear(slots, holder_);
+  if (listener_.on_overruled) listener_.on_overruled(dispatcher_.ports_.guards->Guarded(slots));
   if (dispatcher_.ports_.guards != nullptr) dispatcher_.ports_.guards->Reset(slots);
   held_.Remove(slots);
 }
@@ -133,6 +135,13 @@ std::vector<Grant> Grants::Take(const SlotSet& slots) {
   if (!taken.empty())
     std::erase_if(granted_, [](const auto& entry) { return entry.second.Empty(); });
   return taken;
+}
+
+std::optional<Instant> Grants::DrainDeadline(SlotId slot) const {
+  for (const Drain& drain : drains_) {
+    if (drain.slots.Contains(slot)) return drain.deadline;
+  }
+  return std::nullopt;
 }
 
 Instant Grants::NextDeadline() const {

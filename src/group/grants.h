@@ -4,8 +4,11 @@
 #define CLUSTERKIT_GROUP_GRANTS_H_
 
 #include <cstdint>
+#include <functional>
 #include <map>
 #include <memory>
+#include <optional>
+#include <utility>
 #include <vector>
 
 #include "clusterkit/cluster_view.h"
@@ -16,9 +19,15 @@ namespace clusterkit {
 // Keeps the table of tokens in step with the calls to the host. Loop thread only.
 class Grants {
  public:
+  // A member of a group keeps track of its slots' state by these. Both may be null.
+  struct Listener {
+    std::function<std::vector<Grant>(const Grant&)> on_gain;  // Returns what the host is to hear.
+    std::function<void(const SlotSet&)> on_overruled;         // These slots end under open guards.
+  };
+
   // `dispatcher` outlives this.
-  explicit Grants(GrantDispatcher& dispatcher)
-      : dispatcher_(dispatcher), holder_(dispatcher.Enter(this)) {}
+  explicit Grants(GrantDispatcher& dispatcher, Listener listener = {})
+      : dispatcher_(dispatcher), listener_(std::move(listener)), holder_(dispatcher.Enter(this)) {}
   Grants(const Grants&) = delete;
   Grants& operator=(const Grants&) = delete;
   ~Grants();
@@ -41,6 +50,8 @@ class Grants {
   uint64_t TokenOf(SlotId slot) const {
     return held_.Contains(slot) ? dispatcher_.table()->TokenOf(slot) : 0;
   }
+  // When the wait of the slot's move for guards ends. Empty: no move waits for guards of the slot.
+  std::optional<Instant> DrainDeadline(SlotId slot) const;
   Instant NextDeadline() const;
 
  private:
@@ -64,6 +75,7 @@ class Grants {
   void Watch(std::shared_ptr<const ServeLease> lease);
 
   GrantDispatcher& dispatcher_;
+  const Listener listener_;
   const TokenTable::Holder holder_;
   std::shared_ptr<const ServeLease> lease_;
   Instant until_ = Instant::InfinitePast();

@@ -5,9 +5,11 @@
 #include <variant>
 #include <vector>
 
+#include "absl/cleanup/cleanup.h"
 #include "absl/strings/str_cat.h"
 #include "base/status_macros.h"
 #include "clusterkit/describe.h"
+#include "clusterkit/placement.h"
 #include "controller/assignment/load_estimate.h"
 #include "node/runtime/internals.h"
 #include "slots/slot_sets.h"
@@ -32,6 +34,12 @@ std::string PartitionsInWords(const Partitions& partitions) {
 
 }  // namespace
 
+absl::Status CheckWeight(int weight) {
+  if (weight >= 1 && weight <= placement::kMaxWeight) return absl::OkStatus();
+  return absl::InvalidArgumentError(
+      absl::StrCat("weight is ", weight, ": 1 to ", placement::kMaxWeight, " are allowed"));
+}
+
 GroupMember::GroupMember(Ownership ownership, const SeedOptions& seeds, Ports ports,
                          MemberState& state)
     : ports_(std::move(ports)),
@@ -47,17 +55,39 @@ GroupMember::GroupMember(Ownership ownership, const SeedOptions& seeds, Ports po
           {[this] { return ports_.loop.Now(); },
            [this](const absl::Status& notice) { Say(notice); }, ports_.wake, &state.guards()},
           state.tokens()),
+      links_(ports_.transport, ports_.options,
+             {std::bind_front(&GroupMember::OnPacket, this),
+              [this](LinkId link, bool in_order) {
+                messenger_.OnLinkEnd(link, in_order);
+                states_.OnLinkEnd(link);
+              }}),
       config_(dispatcher_, std::move(ownership.on_config)) {
   report_.weight = static_cast<uint64_t>(ownership.weight);
   report_.release_timeout = dispatcher_.handlers().release_timeout;
   report_.waits_for_leases = dispatcher_.handlers().wait_for_leases;
+  report_.keeps_named_values = true;
   if (ownership.arbiter != nullptr) {
     arbiter_.emplace(ports_.node, ports_.loop, std::move(ownership.arbiter),
                      std::move(ownership.run_aside));
   }
 }
 
-GroupMember::~GroupMember() { state_.End(); }
+// The transport is shut down by now. Only an executor can still run the last callbacks.
+GroupMember::~GroupMember() {
+  links_.Forget();
+  if (ended_) return;
+  End();
+  calls_.Flush();
+}
+
+void GroupMember::End() {
+  ended_ = true;
+  state_.End();
+  for (MemberState::Task& task : state_.TakeTasks()) std::move(task)(*this);
+  grants_.LoseAll();
+  messenger_.End();
+  config_.FailAll(absl::UnknownError("the node has ended, and the change may have taken effect"));
+}
 
 absl::Status GroupMember::Start() {
   CLUSTERKIT_RETURN_IF_ERROR(Announce());
@@ -71,7 +101,9 @@ absl::Status GroupMember::Start() {
 }
 
 absl::Status GroupMember::Announce() {
-  return ports_.announce({.partitions = partitions_.stated(), .yields = told_yield_});
+  return ports_.announce({.partitions = partitions_.stated(),
+                          .yields = told_yield_,
+                          .weight = static_cast<int>(report_.weight)});
 }
 
 void GroupMember::CheckPartitions(const ClusterView& view, Instant now) {
@@ -104,13 +136,15 @@ void GroupMember::BeginReports(const NodeId& id) {
   id_ = id;
   report_ = {.weight = report_.weight,
              .release_timeout = report_.release_timeout,
-             .waits_for_leases = report_.waits_for_leases};
+             .waits_for_leases = report_.waits_for_leases,
+             .keeps_named_values = true};
   sent_ = nullptr;
   spent_term_ = {};
   drain_.End();
   load_ = {};
   config_.OnMembershipEnded();
   grants_.Renew(nullptr, Instant::InfinitePast(), ports_.loop.Now());
+  states_.Reset();
 }
 
 void GroupMember::Say(const absl::Status& notice) {
@@ -124,11 +158,11 @@ void GroupMember::OnEvent(const Event& event) {
   const bool gone =
       departed != nullptr && (departed->kind == Departure::kStop || departed->status.ok());
   if (!gone && !std::holds_alternative<Halted>(event)) return;
-  ended_ = true;
-  state_.End();
-  grants_.LoseAll();
-  config_.FailAll(absl::UnknownError("the node has ended, and the change may have taken effect"));
+  if (!ended_) states_.TellWhatIsLeft();
+  End();
+  links_.SayFarewell(ports_.loop.Now());
   dispatcher_.Deliver();
+  calls_.Flush();
 }
 
 void GroupMember::Advance() {
@@ -147,18 +181,26 @@ void GroupMember::Advance() {
       view->record() != nullptr ? view->record()->hosting.get() : nullptr;
   if (view->self().id != id_) BeginReports(view->self().id);
   Publish(view);
+  links_.Advance(*view, hosting != nullptr ? hosting->process : 0, now);
+  // Tasks that these lead to wait for the next turn of the loop, so heartbeats go in between.
+  for (MemberState::Task& task : state_.TakeTasks()) std::move(task)(*this);
   const uint64_t durable_config = arbiter_ ? arbiter_->ConfigVersion(*view) : UINT64_MAX;
   // A handler may release at once, or may take long.
   for (;; now = ports_.loop.Now()) {
-    config_.Advance(hosting, view->self().id, durable_config, now, report_.config);
+    config_.Advance(hosting, view->self().id, durable_config, now, report_);
     if (hosting != nullptr) {
       Follow(*view, *hosting, now);
     } else {
       grants_.Renew(nullptr, Instant::InfinitePast(), now);
       drain_.End();
     }
-    if (!dispatcher_.Deliver()) break;
+    messenger_.Advance(*view, std::exchange(may_have_gained_, false), now);
+    const bool state_news = states_.Advance(*view, now) && hosting != nullptr;
+    if (!dispatcher_.Deliver() && !state_news) break;
   }
+  links_.Flush(now);
+  calls_.Flush();
+  AdvanceDeparture(hosting, now);
   // The controller must not give slots to a member that still drains.
   const bool yields =
       state_.yields() || (told_yield_ && !grants_.held().Empty() && report_.term == spent_term_);
@@ -173,9 +215,42 @@ void GroupMember::Advance() {
   ports_.report(sent_);
 }
 
+// A member that has nothing left to hand over takes no more messages to send, and so comes to an
+// end. A client's message that crosses the end of its connection is in doubt, so a member that has
+// had clients redirects them for a little longer than they pause between two attempts.
+void GroupMember::AdvanceDeparture(const metadata::Hosting* hosting, Instant now) {
+  const bool departs = hosting != nullptr && hosting->departure;
+  const bool exports = states_.Lingers(now);
+  const bool has_handed_over = departs && !exports && grants_.held().Empty();
+  state_.SetStopsSending(has_handed_over);
+  if (!has_handed_over && messenger_.last_call_of_client() > now - absl::Minutes(1))
+    redirects_until_ = now + absl::Milliseconds(600);
+  if (redirects_until_ && now >= *redirects_until_) redirects_until_.reset();
+  report_.lingers = exports || (departs && (messenger_.has_open_calls() || redirects_until_));
+}
+
+bool GroupMember::OnPacket(LinkId link, const Packet& packet) {
+  if (packet.kind < Packet::Kind::kPull) return messenger_.OnPacket(link, packet);
+  return states_.OnPacket(link, packet, ports_.loop.Now());
+}
+
+// Overdue messages enter only in the first quarter of a drain, or they could keep it from ending.
+SlotGuard GroupMember::Admit(SlotId slot, bool overdue) {
+  SlotGuard guard = state_.Hold(slot);
+  if (guard.token() != 0) return guard;
+  states_.Hurry(slot);
+  if (!overdue) return guard;
+  const bool balances = !drain_.decided() && drain_.kept().Contains(slot);
+  const std::optional<Instant> deadline =
+      balances ? drain_.deadline() : grants_.DrainDeadline(slot);
+  if (!deadline || *deadline - ports_.loop.Now() < report_.release_timeout * 3 / 4) return guard;
+  return state_.HoldClosed(slot);
+}
+
 Instant GroupMember::NextDeadline() const {
   if (ended_) return Instant::InfiniteFuture();
-  return std::min({next_tick_, grants_.NextDeadline(), drain_.NextDeadline()});
+  return std::min({next_tick_, grants_.NextDeadline(), drain_.NextDeadline(), links_.NextDeadline(),
+                   messenger_.NextDeadline(), redirects_until_.value_or(next_tick_)});
 }
 
 void GroupMember::Follow(const ClusterView& view, const metadata::Hosting& hosting, Instant now) {
@@ -188,7 +263,9 @@ void GroupMember::Follow(const ClusterView& view, const metadata::Hosting& hosti
   const bool was_paused = std::exchange(paused_, keeps_up_ && !keeps_up_());
   const bool yielded = std::exchange(yields_, state_.yields());
   const bool flags_unchanged = was_paused == paused_ && yielded == yields_;
-  if (lease_intact && !released && !news && was_leased == grants_.leased() && flags_unchanged)
+  const bool state_news = states_.TakeNews();
+  if (lease_intact && !released && !news && !state_news && was_leased == grants_.leased() &&
+      flags_unchanged)
     return;
 
   const metadata::Content& content = *hosting.version->content;
@@ -196,6 +273,12 @@ void GroupMember::Follow(const ClusterView& view, const metadata::Hosting& hosti
       hosting.admitted ? content.ShardOf(view.self().id) : nullptr;
   if (shard == nullptr || shard->term != report_.term || paused_) grants_.LoseAll();
   if (grants_.held().Empty()) drain_.End();
+  may_have_gained_ = true;
+  states_.Follow(hosting, view.self().id, grants_.held(), now);
+  if (paused_) states_.OnHang();
+  const absl::Cleanup tell_origins = [&] {
+    report_.successions = states_.Successions(shard != nullptr ? shard->slots : SlotRuns());
+  };
   report_.state = OwnerState::kAsks;
   if (shard == nullptr) return;
   if (shard->term != report_.term) report_.kept.reset();
@@ -230,18 +313,19 @@ void GroupMember::Hold(const ClusterView& view, const metadata::ShardDescriptor&
   const SlotSet leaving = Leaving(shard);
   SlotSet kept = partitions_.SlotsOf(partitions_.Within(shard.slots));
   kept.Remove(leaving);
-  grants_.Assign(kept, leaving, token, drain_.deadline());
+  grants_.Assign(states_.Prepare(kept, grants_.held()), leaving, token, drain_.deadline());
   report_.state = grants_.leased() ? OwnerState::kHolds : OwnerState::kUnleased;
-  AnswerRevocation(view, shard);
+  AnswerRevocation(view, shard, now);
 }
 
-void GroupMember::AnswerRevocation(const ClusterView& view,
-                                   const metadata::ShardDescriptor& shard) {
+void GroupMember::AnswerRevocation(const ClusterView& view, const metadata::ShardDescriptor& shard,
+                                   Instant now) {
   if (!shard.revocation || !drain_.decided() || grants_.held().Intersects(Leaving(shard))) return;
   const uint64_t at = shard.revocation->at;
   const SlotSet kept = Common(shard.revocation->slots, drain_.kept());
   SlotRuns released = shard.revocation->slots;
   released.Remove(kept);
+  if (!states_.Release(released, now)) return;
   report_.released_slots = {at, released};
   if (released.Intersects(view.slots().SlotsOf(view.self().id))) return;
   if (kept.Empty()) {
@@ -266,9 +350,10 @@ void GroupMember::Resign(const ClusterView& view, const metadata::ShardDescripto
   grants_.Assign({}, SlotSet(grants_.held()), 0, deadline);
   report_.state = OwnerState::kHolds;
   spent_term_ = shard.term;
-  AnswerRevocation(view,
-                   shard);  // An earlier move does not wait for the guards of the other slots.
+  // An earlier move does not wait for the guards of the other slots.
+  AnswerRevocation(view, shard, now);
   if (!grants_.held().Empty()) return;
+  if (!states_.Release(shard.slots, now)) return;
   report_.resigned_term = shard.term;
   if (view.self().slot_count == 0) report_.state = OwnerState::kResigned;
 }
@@ -276,8 +361,39 @@ void GroupMember::Resign(const ClusterView& view, const metadata::ShardDescripto
 absl::Status GroupMember::SetConfig(std::string value, std::optional<uint64_t> if_version,
                                     SharedConfig::Done done) {
   if (ended_) return absl::FailedPreconditionError("this node has stopped");
-  return config_.Add(std::move(value), if_version, std::move(done),
-                     ports_.loop.Now() + 4 * ports_.node.options().HandshakeTimeout());
+  SharedConfig::Done then = [this,
+                             done = std::move(done)](absl::StatusOr<uint64_t> result) mutable {
+    if (done) dispatcher_.Post("of SetConfig", std::bind_front(std::move(done), std::move(result)));
+  };
+  return config_.Add({.if_version = if_version, .value = {std::move(value)}}, then,
+                     ConfigDeadline());
+}
+
+Instant GroupMember::ConfigDeadline() const {
+  return ports_.loop.Now() + 4 * ports_.options.HandshakeTimeout();
+}
+
+void GroupMember::Configure(metadata::ConfigRequest request, SharedConfig::Done done) {
+  SharedConfig::Done then = [this,
+                             done = std::move(done)](absl::StatusOr<uint64_t> result) mutable {
+    if (done) calls_.Add("of a change", std::bind_front(std::move(done), std::move(result)));
+  };
+  const absl::Status taken = config_.Add(std::move(request), then, ConfigDeadline());
+  if (!taken.ok()) then(taken);
+}
+
+void GroupMember::SetWeight(int weight) {
+  report_.weight = static_cast<uint64_t>(weight);
+  next_tick_ = ports_.loop.Now();  // The tick announces it.
+}
+
+void GroupMember::SetMetadata(const std::string& key, const std::string& value) {
+  if (ended_) return;
+  Options options = ports_.options;
+  options.details.metadata[key] = value;
+  if (value.empty()) options.details.metadata.erase(key);
+  if (const absl::Status changed = ports_.node.Reconfigure(options); !changed.ok())
+    Say(absl::InvalidArgumentError(absl::StrCat("SetMetadata has no effect: ", changed.message())));
 }
 
 absl::Status GroupMember::ReportLoad(std::span<const SlotLoad> loads) {

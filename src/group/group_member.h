@@ -8,7 +8,8 @@
 // member.
 //
 // Requests do not pass through the node's thread. They read the tokens from a TokenTable, and count
-// themselves in GuardCounts, both without a lock.
+// themselves in GuardCounts, both without a lock. Messages between members do pass through it, in
+// the Messenger, and so does the state that moves with the slots, in SlotStates.
 
 #ifndef CLUSTERKIT_GROUP_GROUP_MEMBER_H_
 #define CLUSTERKIT_GROUP_GROUP_MEMBER_H_
@@ -29,7 +30,9 @@
 #include "group/grants.h"
 #include "group/guard_counts.h"
 #include "group/member_state.h"
+#include "group/messenger.h"
 #include "group/shared_config.h"
+#include "group/slot_states.h"
 #include "node/runtime/seed_joining.h"
 #include "slots/partitions.h"
 
@@ -85,6 +88,8 @@ class BalanceDrain {
   absl::Duration spared_for_;
 };
 
+absl::Status CheckWeight(int weight);  // InvalidArgument, with the range.
+
 // Finds the group by its seeds, turns the node's shard into grants, and tells the controller how
 // far the host has come. Loop thread only. Model: verification/groups.pml.
 class GroupMember {
@@ -92,6 +97,8 @@ class GroupMember {
   struct Ports {
     Node& node;
     EventLoop& loop;
+    Transport& transport;
+    const Options& options;  // Of the node.
     std::function<void(std::shared_ptr<const metadata::OwnerReport>)> report;
     std::function<absl::Status(const JobDetails&)> announce;
     std::function<void(std::string)> warn;
@@ -115,7 +122,21 @@ class GroupMember {
                          SharedConfig::Done done);
   absl::Status ReportLoad(std::span<const SlotLoad> loads);
 
+  // These carry out the calls of GroupHandle.
+  void Configure(metadata::ConfigRequest request, SharedConfig::Done done);
+  void SetWeight(int weight);
+  void SetMetadata(const std::string& key, const std::string& value);
+  void Say(const absl::Status& notice);
+
+  Messenger& messenger() { return messenger_; }
+  MemberLinks& links() { return links_; }
+
  private:
+  void End();
+  bool OnPacket(LinkId link, const Packet& packet);
+  SlotGuard Admit(SlotId slot, bool overdue);
+  void AdvanceDeparture(const metadata::Hosting* hosting, Instant now);
+  Instant ConfigDeadline() const;
   absl::Status Announce();
   void CheckPartitions(const ClusterView& view, Instant now);
   void Publish(std::shared_ptr<const ClusterView> view);
@@ -127,8 +148,8 @@ class GroupMember {
   void Resign(const ClusterView& view, const metadata::ShardDescriptor& shard, Instant now);
   SlotSet Leaving(const metadata::ShardDescriptor& shard) const;
   void FollowRevocation(const metadata::ShardDescriptor& shard, Instant now);
-  void AnswerRevocation(const ClusterView& view, const metadata::ShardDescriptor& shard);
-  void Say(const absl::Status& notice);
+  void AnswerRevocation(const ClusterView& view, const metadata::ShardDescriptor& shard,
+                        Instant now);
 
   const Ports ports_;
   MemberState& state_;
@@ -143,8 +164,15 @@ class GroupMember {
   SeedJoining seeds_;
   std::optional<ArbiterCaller> arbiter_;
   Instant next_tick_ = Instant::InfinitePast();
+  std::optional<Instant> redirects_until_;  // A member that stops answers its clients so long.
   GrantDispatcher dispatcher_;
-  Grants grants_{dispatcher_};
+  WorkerCalls calls_{state_, dispatcher_};
+  MemberLinks links_;
+  Messenger messenger_{links_, calls_, std::bind_front(&GroupMember::Admit, this)};
+  SlotStates states_{links_, calls_, partitions_, dispatcher_.handlers().release_timeout};
+  Grants grants_{dispatcher_,
+                 {std::bind_front(&SlotStates::OnGained, &states_),
+                  std::bind_front(&SlotStates::Withhold, &states_)}};
   BalanceDrain drain_{state_.guards(), partitions_, dispatcher_.handlers().release_timeout};
   SharedConfig config_;
   NodeId id_;                  // Of the node, which takes another when it gives its group up.
@@ -157,6 +185,7 @@ class GroupMember {
     std::optional<Epoch> measured_since;  // The config epoch at the host's last report.
     Instant sent_at = Instant::InfinitePast();
   } load_;
+  bool may_have_gained_ = false;  // Since the messenger has last heard of it.
   bool ended_ = false;
 };
 

@@ -35,6 +35,8 @@ struct GuardGate {
   static bool Has(const Bits& bits, SlotId slot) {
     return (bits[slot.value / 64] >> slot.value % 64 & 1) != 0;
   }
+  bool IsShut(SlotId slot) const { return Has(closed, slot) && !Has(half_open, slot); }
+
   // The clock is read only for a slot that has a token, and a node ends its tokens when it is
   // destroyed. So this may outlive the loop.
   std::optional<uint64_t> TokenFor(SlotId slot) const;

@@ -6,6 +6,7 @@
 #include "absl/cleanup/cleanup.h"
 #include "clusterkit/group_worker.h"
 #include "group/member_state.h"
+#include "group/messenger.h"
 
 namespace clusterkit {
 
@@ -26,6 +27,34 @@ absl::Status MemberAccess::UseWorker(Ownership& ownership) {
   return absl::OkStatus();
 }
 
+void MemberAccess::Attach(const GroupHandle& member, GroupWorker* worker,
+                          std::function<void(absl::AnyInvocable<void()>)> executor) {
+  if (worker != nullptr) worker->group() = member;
+  if (MemberState* state = MemberState::Behind(member))
+    state->program() = {worker, std::move(executor)};
+}
+
+absl::Status MemberAccess::SendForClient(const GroupHandle& member, SlotId slot,
+                                         std::string message, GroupHandle::OnReply done,
+                                         absl::Duration timeout) {
+  return Messenger::Submit(*MemberState::Behind(member),
+                           {slot, std::move(message), std::move(done), timeout, /*on_loop=*/true});
+}
+
+bool MemberAccess::IsReady(const GroupHandle& member) {
+  const MemberState* state = MemberState::Behind(member);
+  return state != nullptr && state->ready();
+}
+
+bool MemberAccess::AwaitsState(const GroupHandle& member) {
+  const MemberState* state = MemberState::Behind(member);
+  return state != nullptr && state->awaits_state();
+}
+
+void MemberAccess::Abandon(const GroupHandle& member) {
+  if (MemberState* state = MemberState::Behind(member)) state->Abandon();
+}
+
 void MemberAccess::UseClock(const GroupHandle& member, int64_t (*clock)()) {
   if (MemberState* state = MemberState::Behind(member)) state->guards().gate().clock = clock;
 }
@@ -34,6 +63,8 @@ void MemberAccess::EndTokens(const GroupHandle& member, const Grant& grant) {
   if (MemberState* state = MemberState::Behind(member))
     state->tokens()->ClearToken(grant.slots, grant.token);
 }
+
+void GroupWorker::OnMessage(GroupMessage message) { message.Reply(NoMessageHandler()); }
 
 void GroupWorker::OnRevoked(const Grant& grant, absl::AnyInvocable<void() &&> release) {
   MemberAccess::EndTokens(group_, grant);

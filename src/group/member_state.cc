@@ -10,6 +10,10 @@
 namespace clusterkit {
 namespace {
 
+absl::Status NotRunning() {
+  return absl::FailedPreconditionError("this member has not joined, or has ended");
+}
+
 // Null unless the node has cluster metadata.
 const metadata::Hosting* HostingOf(const ClusterView& view) {
   return view.record() != nullptr ? view.record()->hosting.get() : nullptr;
@@ -21,7 +25,8 @@ bool MayListOthers(const ClusterView& view, const ClusterView* before) {
   bool differs = false;
   view.ForEachChange(*before, [&](const NodeView* was, const NodeView* is) {
     differs = differs || was == nullptr || is == nullptr || was->health != is->health ||
-              was->client != is->client || was->bus != is->bus || was->details != is->details;
+              was->client != is->client || was->bus != is->bus || was->details != is->details ||
+              was->job.weight != is->job.weight;
   });
   return differs;
 }
@@ -30,8 +35,9 @@ Roster::MemberList ListMembers(const ClusterView& view, const metadata::Content&
   Roster::MemberList members;
   for (const auto& node : view.nodes()) {
     if (node->health == Health::kFail || content.Find(node->id) == nullptr) continue;
-    MemberInfo& member = members.emplace_back(
-        MemberInfo{node->id, node->client, node->details.metadata, node.get() == &view.self()});
+    MemberInfo& member =
+        members.emplace_back(MemberInfo{node->id, node->client, node->details.metadata,
+                                        node.get() == &view.self(), node->job.weight});
     if (member.address.host.empty()) member.address.host = node->bus.host;
     member.metadata.erase("seeking");  // The nodes of 0.4.0 set this key while they join.
   }
@@ -72,10 +78,14 @@ SlotGuard MemberState::Hold(SlotId slot) {
   // A partition moves as a whole, so all its guards count at the slot of its number.
   const SlotId first{static_cast<uint16_t>(partitions().Of(slot))};
   const GuardGate& gate = guards_.gate();
-  const auto is_shut = [&] {
-    return GuardGate::Has(gate.closed, first) && !GuardGate::Has(gate.half_open, first);
-  };
-  if (GuardGate::Has(gate.closed, first) && (is_shut() || !guards_.HasGuard(first))) return {};
+  if (GuardGate::Has(gate.closed, first) && (gate.IsShut(first) || !guards_.HasGuard(first)))
+    return {};
+  return Enter(slot, /*even_if_closed=*/false);
+}
+
+SlotGuard MemberState::Enter(SlotId slot, bool even_if_closed) {
+  const SlotId first{static_cast<uint16_t>(partitions().Of(slot))};
+  const auto is_shut = [&] { return !even_if_closed && guards_.gate().IsShut(first); };
   const std::shared_ptr<GuardLane>& lane = guards_.OwnLane();
   SlotGuard guard;
   guard.lane_ = lane;
@@ -95,8 +105,48 @@ void MemberState::Join(Partitions partitions, std::function<void()> wake) {
 }
 
 void MemberState::End() {
-  joined_ = false;
+  {
+    const std::lock_guard lock(tasks_mutex_);
+    joined_ = false;
+  }
   guards_.waker().Connect(nullptr);
+}
+
+absl::Status MemberState::Post(Task task) {
+  if (origin_.inherited()) return NotRunning();
+  {
+    const std::lock_guard lock(tasks_mutex_);
+    if (!joined_) return NotRunning();
+    tasks_.push_back(std::move(task));
+    if (has_tasks_.exchange(true)) return absl::OkStatus();  // The loop has been woken.
+  }
+  guards_.waker().Ring();
+  return absl::OkStatus();
+}
+
+std::vector<MemberState::Task> MemberState::TakeTasks() {
+  if (!has_tasks_) return {};
+  const std::lock_guard lock(tasks_mutex_);
+  has_tasks_ = false;
+  return std::exchange(tasks_, {});
+}
+
+absl::Status MemberState::BeginSend(size_t bytes, bool of_client) {
+  if (stops_sending_)
+    return absl::FailedPreconditionError("this member is about to end: send from another one");
+  const size_t parts = of_client ? 2 : 1;
+  const bool too_many = ++sends_ > GroupHandle::kMaxOpenMessages / parts;
+  if ((send_bytes_ += bytes) <= GroupHandle::kMaxOpenMessageBytes / parts && !too_many)
+    return absl::OkStatus();
+  EndSend(bytes);
+  return absl::ResourceExhaustedError(
+      absl::StrCat("a member may have ", GroupHandle::kMaxOpenMessages, " messages with ",
+                   GroupHandle::kMaxOpenMessageBytes, " bytes open: wait for replies"));
+}
+
+void MemberState::EndSend(size_t bytes) {
+  --sends_;
+  send_bytes_ -= bytes;
 }
 
 void MemberState::SetYields(bool yields) {
@@ -104,7 +154,7 @@ void MemberState::SetYields(bool yields) {
 }
 
 absl::Status MemberState::OfferLoads(std::span<const SlotLoad> loads) {
-  if (!joined_) return absl::FailedPreconditionError("this member has not joined, or has ended");
+  if (!joined_) return NotRunning();
   CLUSTERKIT_ASSIGN_OR_RETURN(std::vector<float> by_slot, LoadsBySlot(loads));
   {
     const std::lock_guard lock(loads_mutex_);
@@ -136,10 +186,11 @@ std::shared_ptr<const Roster::MemberList> Roster::Publish(std::shared_ptr<const 
       newest_.members = changed = std::make_shared<const MemberList>(std::move(members));
   }
   const metadata::GroupConfig* config = content.config.get();
-  if (config != nullptr && config->version > newest_.config->version) {
-    newest_.config =
-        std::make_shared<VersionedConfig>(VersionedConfig{config->version, config->value.bytes});
+  if (config != nullptr && config->VersionOfValue() > newest_.config->version) {
+    newest_.config = std::make_shared<VersionedConfig>(
+        VersionedConfig{config->VersionOfValue(), config->value.bytes});
   }
+  newest_.values = content.config;
   if (hosting->admitted) newest_.view = std::move(view);
   for (Lane& lane : lanes_) {
     std::shared_ptr<const Edition> edition = std::make_shared<LaneEdition>(LaneEdition{newest_});
@@ -169,6 +220,12 @@ std::shared_ptr<const MemberInfo> Roster::OwnerOf(SlotId slot) const {
 Roster::MemberList Roster::Members() const {
   const std::shared_ptr<const Edition> edition = Read();
   return edition != nullptr ? *edition->members : MemberList();
+}
+
+std::string Roster::Value(std::string_view name) const {
+  const std::shared_ptr<const Edition> edition = Read();
+  if (edition == nullptr || edition->values == nullptr) return {};
+  return std::string(edition->values->Find(name));
 }
 
 std::shared_ptr<const VersionedConfig> Roster::Config() const {

@@ -1,4 +1,4 @@
-// A member's side of the group's configuration.
+// A member's side of the group's configuration and of its named values.
 
 #ifndef CLUSTERKIT_GROUP_SHARED_CONFIG_H_
 #define CLUSTERKIT_GROUP_SHARED_CONFIG_H_
@@ -17,6 +17,9 @@
 
 namespace clusterkit {
 
+// InvalidArgument: a value of the request could never be stored.
+absl::Status CheckSize(const metadata::ConfigRequest& request);
+
 // Loop thread only. One request at a time is with the controller.
 class SharedConfig {
  public:
@@ -27,12 +30,12 @@ class SharedConfig {
       : dispatcher_(dispatcher), on_config_(std::move(on_config)) {}
 
   // The errors of Node::SetConfig.
-  absl::Status Add(std::string value, std::optional<uint64_t> if_version, Done done,
-                   Instant deadline);
-  // Tells the host what `hosting`, which may be null, has for it. Updates `request` for the
-  // controller. A change is confirmed only up to the version `durable`.
+  // `done` only queues a call, and is moved from only after OK.
+  absl::Status Add(metadata::ConfigRequest request, Done& done, Instant deadline);
+  // Tells the host what `hosting`, which may be null, has for it. Updates the requests in `report`
+  // for the controller. A change is confirmed only up to the version `durable`.
   void Advance(const metadata::Hosting* hosting, const NodeId& self, uint64_t durable, Instant now,
-               std::optional<metadata::ConfigRequest>& request);
+               metadata::OwnerReport& report);
   // The answer to a request that was sent is lost, so a second try could count twice.
   void OnMembershipEnded();
   void FailAll(const absl::Status& why);
@@ -44,6 +47,7 @@ class SharedConfig {
     Instant deadline;
   };
 
+  absl::StatusOr<uint64_t> ResultOf(const metadata::ConfigAnswer& answer) const;
   void Finish(absl::StatusOr<uint64_t> result);
 
   GrantDispatcher& dispatcher_;

@@ -78,6 +78,13 @@ void Connections::Close(LinkId id) {
   if (!links_.HasOutbound(*peer)) links_.DialFailed(*peer, now_);
 }
 
+bool Connections::Detach(LinkId id) {
+  const Link* link = links_.Find(id);
+  if (link == nullptr || link->outbound || link->phase != Link::Phase::kGreeting) return false;
+  links_.Erase(id);
+  return true;
+}
+
 void Connections::CloseAll() {
   for (const LinkId id : links_.All()) Close(id);
 }

@@ -43,6 +43,7 @@ class Connections : private Part {
   void Say(LinkId id, Frame frame) { ready_.prompt.push_back({id, std::move(frame)}); }
   // A link that this node closes is never evidence against the peer.
   void Close(LinkId id);
+  bool Detach(LinkId id);  // See NodeCore.
   void CloseAll();
   void CloseOutbound(const NodeId& peer);
   absl::Status Kill(const NodeId& peer, LinksWith which);

@@ -26,10 +26,12 @@ bool Serving::MayServe(const ClusterView& view, Instant now) const {
 }
 
 // Voters answer all at about the same time, so that no later answer is on its way. Half of a lease
-// bears a network that stands still for a moment.
+// bears a network that stands still for a moment. A member of a group asks much earlier, because
+// all its work stops with its lease: it then outlasts a pause of three quarters of a lease.
 bool Serving::NeedsAnswers(const ClusterView& view, Instant now) const {
   if (!WantsLease(view)) return false;
   if (view.data_missing()) return false;
+  if (options_->group) return lease_->until() - now < options_->ServeLease() * 9 / 10;
   return lease_->until() - now < options_->ServeLease() / 2;
 }
 

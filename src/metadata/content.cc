@@ -24,7 +24,7 @@ bool IsSound(const ShardDescriptor& shard, const Content& content) {
          (shard.successor.IsZero() || content.Has({shard.successor, shard.id})) &&
          metadata::IsSound(shard.in_sync) &&
          std::max({shard.term, shard.config_epoch, shard.in_sync.term}) <= content.epoch &&
-         shard.exports.size() <= kMaxExports;
+         shard.exports.size() <= kMaxExports && shard.arrivals.size() <= kMaxSuccessions;
 }
 
 bool IsSound(const Member& member, const Content& content) {
@@ -53,6 +53,8 @@ bool HeadIsSound(const Version& version) {
     return false;
   return std::max({content.epoch.value, content.round, version.stamp.term, version.stamp.number,
                    content.token_base}) <= kGreatest &&
+         content.vacancies.size() <= kMaxSuccessions &&
+         (content.config == nullptr || content.config->IsSound()) &&
          content.fences.size() <= kSlotCount && content.slow.size() <= kMaxMembers &&
          Ascends(content.slow, &SlowNode::node) && content.max_voters > 0 &&
          content.members.size() <= kMaxMembers && content.hosted.size() <= kMaxHosted &&

@@ -101,6 +101,11 @@ struct ShardDescriptor {
   // The InitialData::id with which the shard was founded, whatever its nodes are started with
   // later. Zero: with none. Empty: a release before 0.4 has founded the shard.
   std::optional<uint64_t> backup = {};
+  // In a group: names a time in which one process has had this shard, has lost no slot by force,
+  // and has got each further slot by an entry of `arrivals`. Zero: nothing is known. A controller
+  // of release 0.4 drops both fields when it changes the shard.
+  uint64_t tenure = 0;
+  std::vector<Succession> arrivals = {};  // Each stays until the member has confirmed its epoch.
   // The shard's copies are among Content::hosted. Otherwise they are the members with this shard.
   bool hosted = false;
 
@@ -184,6 +189,7 @@ struct Content {
   uint64_t founded_at = 0;
   uint64_t renewed_above = 0;  // In a group: each grant that still lasts has a greater token.
   Merge merge;
+  std::vector<Succession> vacancies;  // In a group: of slots that are free or fenced.
 
   uint64_t GreatestToken() const { return token_base + epoch.value; }
   bool decides() const { return phase >= Phase::kProvisional; }

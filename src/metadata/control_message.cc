@@ -54,10 +54,15 @@ auto FieldsOf(Is<Stamp> auto& x) { return std::tie(x.term, x.number); }
 auto FieldsOf(Is<MemberId> auto& x) { return std::tie(x.node, x.storage_id); }
 auto FieldsOf(Is<Fence> auto& x) { return std::tie(x.at, x.from, x.slots); }
 auto FieldsOf(Is<Revocation> auto& x) { return std::tie(x.at, x.slots); }
-auto FieldsOf(Is<GroupConfig> auto& x) { return std::tie(x.version, x.value); }
+auto FieldsOf(Is<Origin> auto& x) { return std::tie(x.owner, x.token, x.exports, x.tenure); }
+auto FieldsOf(Is<Succession> auto& x) { return std::tie(x.from, x.slots, x.at); }
+auto FieldsOf(Is<NamedValue> auto& x) { return std::tie(x.name, x.value); }
+auto FieldsOf(Is<GroupConfig> auto& x) {
+  return std::tie(x.version, x.value, x.named, x.value_version);
+}
 auto FieldsOf(Is<CarryOver> auto& x) { return std::tie(x.token, x.config, x.cluster, x.yielded); }
 auto FieldsOf(Is<Merge> auto& x) { return std::tie(x.count, x.cluster, x.config_dropped); }
-auto FieldsOf(Is<ConfigAnswer> auto& x) { return std::tie(x.id, x.version); }
+auto FieldsOf(Is<ConfigAnswer> auto& x) { return std::tie(x.id, x.version, x.too_long); }
 auto FieldsOf(Is<Member> auto& x) {
   return std::tuple_cat(
       std::tie(x.id, x.shard, x.bus, x.client, x.witness, x.last_command, x.refusal),
@@ -73,7 +78,7 @@ auto FieldsOf(Is<ShardDescriptor> auto& x) {
   return std::tie(x.id, x.primary, x.term, x.config_epoch, x.slots, x.in_sync, x.elected_process,
                   x.elected_copy, x.unclean, x.fenced_at, x.seized_at, x.exports, x.exports_at,
                   x.called_off_at, x.successor, x.outgoing, x.most_copies, x.parent, x.unvouched_at,
-                  x.revocation, x.backup);
+                  x.revocation, x.backup, x.tenure, x.arrivals);
 }
 auto FieldsOf(Is<Departed> auto& x) { return std::tie(x.id, x.retired); }
 auto FieldsOf(Is<SlowNode> auto& x) { return std::tie(x.node, x.times, x.wait); }
@@ -83,7 +88,7 @@ auto FieldsOf(Is<Content> auto& x) {
   return std::tie(x.phase, x.round, x.generation, x.epoch, x.max_voters, x.members, x.shards,
                   x.departed, x.orphaned, x.voters_at, x.removed_at, x.most_copies, x.hosted,
                   x.copies, x.mark, x.sparse, x.paused, x.token_base, x.group, x.fences, x.config,
-                  x.slow, x.short_promises, x.founded_at, x.renewed_above, x.merge);
+                  x.slow, x.short_promises, x.founded_at, x.renewed_above, x.merge, x.vacancies);
 }
 auto FieldsOf(Is<VoterSwap> auto& x) { return std::tie(x.outgoing, x.incoming); }
 auto FieldsOf(Is<Version> auto& x) {
@@ -137,10 +142,13 @@ auto FieldsOf(Is<HostReport> auto& x) {
 }
 auto FieldsOf(Is<LoadPiece> auto& x) { return std::tie(x.last.value, x.load); }
 auto FieldsOf(Is<LoadReport> auto& x) { return std::tie(x.measured_in, x.pieces); }
-auto FieldsOf(Is<ConfigRequest> auto& x) { return std::tie(x.id, x.after, x.if_version, x.value); }
+auto FieldsOf(Is<ConfigRequest> auto& x) {
+  return std::tie(x.id, x.after, x.if_version, x.value, x.expected);
+}
 auto FieldsOf(Is<OwnerReport> auto& x) {
   return std::tie(x.state, x.term, x.config_epoch, x.released, x.weight, x.release_timeout,
-                  x.waits_for_leases, x.load, x.config, x.kept);
+                  x.waits_for_leases, x.load, x.config, x.kept, x.successions, x.named_value,
+                  x.keeps_named_values);
 }
 auto FieldsOf(Is<Lead> auto& x) { return std::tie(x.shard, x.floor); }
 auto FieldsOf(Is<Report> auto& x) {
@@ -494,13 +502,15 @@ bool IsSound(const HostReport& hosting) {
 
 bool IsSound(const OwnerReport& owner) {
   return owner.weight >= 1 && owner.weight <= placement::kMaxWeight &&
+         owner.successions.size() <= kMaxSuccessions &&
          (!owner.load || owner.load->pieces.size() <= kMostLoadPieces);
 }
 
 bool IsSound(const std::optional<CarryOver>& carry_over) {
   return !carry_over ||
          (carry_over->token <= kGreatestToldToken &&
-          (carry_over->config == nullptr || carry_over->config->version <= kGreatestToldToken));
+          (carry_over->config == nullptr ||
+           (carry_over->config->version <= kGreatestToldToken && carry_over->config->IsSound())));
 }
 
 bool IsSound(const Report& report) {

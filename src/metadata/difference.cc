@@ -42,9 +42,8 @@ Difference Subtract(const Version& version, const Content& base) {
   KeepChanges(content->shards, base.shards, difference.shards_gone);
   difference.same_departed = content->departed == base.departed;
   if (difference.same_departed) content->departed.clear();
-  difference.same_config = content->config != nullptr && base.config != nullptr &&
-                           content->config->version == base.config->version &&
-                           content->config->value == base.config->value;
+  difference.same_config =
+      content->config != nullptr && base.config != nullptr && *content->config == *base.config;
   if (difference.same_config) content->config = nullptr;
   difference.changed.content = std::move(content);
   return difference;

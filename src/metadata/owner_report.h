@@ -33,6 +33,7 @@ struct ConfigRequest {
   uint64_t after = 0;  // The id in Member::config_answer, so that the request counts once.
   std::optional<uint64_t> if_version;
   ConfigValue value;
+  NamedValue expected = {};  // In OwnerReport::named_value: which one, and what it must be now.
   friend bool operator==(const ConfigRequest&, const ConfigRequest&) = default;
 };
 
@@ -55,11 +56,17 @@ struct OwnerReport {
   // The member has answered this revocation, except for these slots, which have guards. `released`
   // does not name it then, because a controller of release 0.4 would free all its slots.
   std::optional<Revocation> kept = {};
+  std::vector<Succession> successions = {};  // Of the slots that the member has released.
+  // A controller of release 0.4 would take this request for a new configuration if it were in
+  // `config`, and would drop all named values.
+  std::optional<ConfigRequest> named_value = {};
+  bool keeps_named_values = false;
 
   // These two are not sent. The member's view stops showing its slots before the controller hears
   // of their release, so that AuthorityFor never answers at two nodes.
   Revocation released_slots = {};  // With the slots that are released.
   std::optional<Epoch> resigned_term = {};
+  bool lingers = false;  // Not sent either. Other members still owe it answers, or need its state.
 
   bool Holds(Epoch shard_term) const { return state == State::kHolds && term == shard_term; }
   friend bool operator==(const OwnerReport&, const OwnerReport&) = default;

@@ -48,6 +48,7 @@ class Participant : protected Part {
   struct Needs {
     bool membership = false;  // The controller must not remove the member yet.
     OwnDeparture::Ties ties = {};
+    bool peers = false;  // The member has business left with other members, if any of them stays.
   };
   virtual Needs NeedsBeforeDeparture() = 0;
 

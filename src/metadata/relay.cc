@@ -120,7 +120,10 @@ void Relay::Complete(ControlMessage& message, const NodeId& peer) {
     if (report == nullptr) continue;
     const size_t replicas = report->hosting != nullptr ? report->hosting->replicas.size() : 0;
     bytes += kBytesOfReplica * (1 + replicas);
-    if (report->owner != nullptr && report->owner->config) bytes += kMaxConfigBytes;
+    if (const OwnerReport* owner = report->owner.get()) {
+      if (owner->config || owner->named_value) bytes += 2 * kMaxConfigBytes;
+      bytes += kBytesOfReplica * owner->successions.size();
+    }
     message.relayed.push_back({metadata_.SerialOf(node), *report});
   }
 }

@@ -48,6 +48,7 @@ class GroupParticipant final : public Participant {
 
   Needs NeedsBeforeDeparture() override {
     Needs needs{.membership = HasSlots(table_.self_id())};
+    needs.peers = report_ != nullptr && report_->lingers;
     needs.ties.held = needs.membership || VoteIsNeeded();
     if (table_.OwnsSlots())
       needs.ties.obstacle = absl::DeadlineExceededError("the slots were not released in time");

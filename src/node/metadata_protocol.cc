@@ -482,7 +482,8 @@ bool MetadataProtocol::MayCommit() const {
 
 OwnDeparture::Ties MetadataProtocol::TiesOfMember() {
   const bool leaving = parts_.departure.leaving();
-  auto [needs_membership, ties] = participant_->NeedsBeforeDeparture();
+  auto [needs_membership, ties, needs_peers] = participant_->NeedsBeforeDeparture();
+  if (needs_peers && AnotherMayStay()) needs_membership = ties.held = true;
   if (MayCommit()) {
     const bool another_stays = AnotherMayStay();
     const bool leaves = leaving && !needs_membership;

@@ -24,13 +24,15 @@
 #include "group/member_access.h"
 #include "process/core/group_job.h"
 #include "process/core/settings.h"
+#include "process/executor_queue.h"
 #include "process/handler_thread.h"
 #include "process/os_process.h"
 #include "process/process_thread.h"
 
 namespace clusterkit {
 
-// Passes the calls of a member on to the program, by way of a HandlerThread.
+// Passes the calls of a member on to the program, by way of a HandlerThread or of the
+// program's executor.
 //
 // Must outlive the node to which it gives its functions.
 class GroupCalls {
@@ -45,8 +47,15 @@ class GroupCalls {
   absl::Status Start(const GroupHandle& member);
   const GroupHandle& member() const { return member_; }
   HandlerThread& thread() { return thread_; }
+  ExecutorQueue* executor() const { return executor_.get(); }  // Null: the program has none.
+  void OnStopped(int exit_status);
 
  private:
+  void Post(const char* name, absl::AnyInvocable<void()> call,
+            HandlerThread::Kind kind = HandlerThread::Kind::kHandler);
+  // Null if `handler` is, which must outlive the result.
+  std::function<void(const Grant&)> Queued(const char* name,
+                                           const std::function<void(const Grant&)>& handler);
   void Revoke(const Grant& grant, absl::AnyInvocable<void() &&> release);
   void PostConfig(uint64_t version, std::string_view value);
   void PostMembers(const std::vector<MemberInfo>& members);
@@ -54,6 +63,8 @@ class GroupCalls {
   void PostNewest(const char* name, std::optional<News>& waiting, News news, Handler handler);
 
   const Ownership program_;
+  const std::function<void(int)> on_stopped_;
+  std::shared_ptr<ExecutorQueue> executor_;
   GroupHandle member_;
   std::mutex mutex_;
   // The newest of each, while its call waits. Guarded by `mutex_`.
@@ -64,47 +75,66 @@ class GroupCalls {
 
 namespace {
 
-using CallKind = HandlerThread::Kind;
-
-// Null if `handler` is, which must outlive the result.
-std::function<void(const Grant&)> Queued(HandlerThread& thread, const char* name,
-                                         const std::function<void(const Grant&)>& handler) {
-  if (!handler) return nullptr;
-  return [&thread, name, &handler](const Grant& grant) {
-    thread.Post(CallKind::kHandler, name, [&handler, grant] { handler(grant); });
-  };
+absl::Duration HandlerTimeoutOf(const Group::Options& options) {
+  return options.handler_timeout.value_or(options.executor ? absl::Seconds(5) : absl::Minutes(1));
 }
 
 }  // namespace
 
 GroupCalls::GroupCalls(const Group::Options& options, Ownership program)
     : program_(std::move(program)),
-      thread_({Group::kMaxWaitingCalls, options.handler_timeout}, options.server.service.on_notice,
-              options.server.on_log, options.server.log_level) {}
+      on_stopped_(options.on_stopped),
+      thread_({Group::kMaxWaitingCalls, HandlerTimeoutOf(options)},
+              options.server.service.on_notice, options.server.on_log, options.server.log_level) {
+  if (!options.executor) return;
+  executor_ = std::make_shared<ExecutorQueue>(options.executor, HandlerTimeoutOf(options),
+                                              std::bind_front(&HandlerThread::Alarm, &thread_));
+}
+
+void GroupCalls::Post(const char* name, absl::AnyInvocable<void()> call, HandlerThread::Kind kind) {
+  if (executor_ != nullptr) return executor_->Post(name, std::move(call));
+  thread_.Post(kind, name, std::move(call));
+}
+
+std::function<void(const Grant&)> GroupCalls::Queued(
+    const char* name, const std::function<void(const Grant&)>& handler) {
+  if (!handler) return nullptr;
+  return [this, name, &handler](const Grant& grant) {
+    Post(name, [&handler, grant] { handler(grant); });
+  };
+}
+
+void GroupCalls::OnStopped(int exit_status) {
+  if (on_stopped_) Post("on_stopped", [this, exit_status] { on_stopped_(exit_status); });
+}
 
 Ownership GroupCalls::Handlers() {
   Ownership ownership{.grants = program_.grants, .partitions = program_.partitions};
-  ownership.grants.gained = Queued(thread_, "gained", program_.grants.gained);
-  ownership.grants.lost = Queued(thread_, "lost", program_.grants.lost);
+  ownership.grants.gained = Queued("gained", program_.grants.gained);
+  ownership.grants.lost = Queued("lost", program_.grants.lost);
   // Also without `revoked`, a planned move waits until the program has heard of it.
   if (program_.grants.revoked || program_.grants.lost) {
     ownership.grants.revoked = [this](const Grant& grant, absl::AnyInvocable<void() &&> release) {
-      thread_.Post(CallKind::kHandler, program_.grants.revoked ? "revoked" : "lost",
-                   [this, grant, release = std::move(release)]() mutable {
-                     Revoke(grant, std::move(release));
-                   });
+      Post(program_.grants.revoked ? "revoked" : "lost",
+           [this, grant, release = std::move(release)]() mutable {
+             Revoke(grant, std::move(release));
+           });
     };
   }
   if (program_.on_config) ownership.on_config = std::bind_front(&GroupCalls::PostConfig, this);
   if (program_.on_members) ownership.on_members = std::bind_front(&GroupCalls::PostMembers, this);
-  ownership.keeps_up = [this] { return thread_.KeepsUp(); };
+  ownership.keeps_up = [this] {
+    return executor_ != nullptr ? executor_->KeepsUp() : thread_.KeepsUp();
+  };
   return ownership;
 }
 
 absl::Status GroupCalls::Start(const GroupHandle& member) {
   member_ = member;
   MemberAccess::UseClock(member_, uv::BootNanos);
-  if (program_.worker != nullptr) program_.worker->group() = member_;
+  MemberAccess::Attach(member_, program_.worker, [this](absl::AnyInvocable<void()> calls) {
+    Post("for messages or state", std::move(calls), HandlerThread::Kind::kMessages);
+  });
   return thread_.Start();
 }
 
@@ -126,7 +156,7 @@ void GroupCalls::PostNewest(const char* name, std::optional<News>& waiting, News
     const std::lock_guard lock(mutex_);
     if (std::exchange(waiting, std::move(news)).has_value()) return;
   }
-  thread_.Post(CallKind::kHandler, name, [this, &waiting, handler] {
+  Post(name, [this, &waiting, handler] {
     std::unique_lock lock(mutex_);
     const std::optional<News> newest = std::exchange(waiting, std::nullopt);
     lock.unlock();
@@ -186,12 +216,15 @@ class GroupProcess {
   explicit GroupProcess(Ownership ownership) : ownership_(std::move(ownership)) {}
   ~GroupProcess() {
     if (process_ != nullptr) process_->Close();
+    if (exit_status_ && on_stopped) on_stopped(*exit_status_);
   }
 
-  int Run() { return process_->Run(/*on_tick=*/nullptr); }
+  int Run() { return exit_status_.emplace(process_->Run(/*on_tick=*/nullptr)); }
   void Stop() { process_->Stop(); }
   uv_loop_t* loop() { return process_->loop(); }
   Node& node() { return process_->node(); }
+
+  std::function<void(int)> on_stopped;  // Is called after the node's end, if the loop has run.
 
  private:
   absl::Status Open(const ServerOptions& options, Service::Seeds seeds) {
@@ -204,6 +237,7 @@ class GroupProcess {
   Ownership ownership_;
   std::unique_ptr<OsProcess> process_;
   std::optional<GroupJob> job_;
+  std::optional<int> exit_status_;
 };
 
 using MemberThread = ProcessThread<GroupProcess>;
@@ -233,14 +267,17 @@ class ArbiterOfHost final : public Arbiter {
 class Group::Impl {
  public:
   Impl(const Options& options, Ownership program)
-      : handler_timeout(options.handler_timeout), calls(options, std::move(program)) {}
+      : handler_timeout(HandlerTimeoutOf(options)), calls(options, std::move(program)) {}
 
   ~Impl() {
     if (started) thread->IsNeededHere() ? thread->Abandon(thread) : thread->Finish(thread);
   }
 
   bool OnMembersThread() const { return std::this_thread::get_id() == thread_id; }
-  bool WithinCall() { return calls.thread().IsCurrent() || OnMembersThread(); }
+  bool OnOwnThread() { return calls.thread().IsCurrent() || OnMembersThread(); }
+  bool WithinCall() {
+    return OnOwnThread() || (calls.executor() != nullptr && calls.executor()->IsCurrent());
+  }
 
   const os::Origin origin;
   const absl::Duration handler_timeout;
@@ -251,9 +288,9 @@ class Group::Impl {
 };
 
 absl::StatusOr<std::unique_ptr<Group>> Group::Start(Options options) {
-  if (options.handler_timeout < absl::Milliseconds(1)) {
+  if (HandlerTimeoutOf(options) < absl::Milliseconds(1)) {
     return absl::InvalidArgumentError(absl::StrCat("handler_timeout is ",
-                                                   absl::FormatDuration(options.handler_timeout),
+                                                   absl::FormatDuration(HandlerTimeoutOf(options)),
                                                    ": give 1ms or more"));
   }
   if (options.arbiter) options.arbiter = std::make_shared<ArbiterOfHost>(options.arbiter);
@@ -275,6 +312,7 @@ absl::StatusOr<std::unique_ptr<Group>> Group::Start(Options options) {
     CLUSTERKIT_ASSIGN_OR_RETURN(std::unique_ptr<GroupProcess> member,
                                 GroupProcess::Start(own, std::move(ownership)));
     CLUSTERKIT_RETURN_IF_ERROR(impl->calls.Start(member->node().group()));
+    member->on_stopped = std::bind_front(&GroupCalls::OnStopped, &impl->calls);
     return member;
   };
   CLUSTERKIT_RETURN_IF_ERROR(impl->thread->Start(options.server, make, nullptr));
@@ -289,18 +327,30 @@ Group::Group(std::shared_ptr<Impl> impl)
 Group::~Group() {
   if (impl_->origin.inherited()) return;
   HandlerThread& handlers = impl_->calls.thread();
-  if (!impl_->WithinCall()) {
+  if (ExecutorQueue* executor = impl_->calls.executor()) {
+    // The executor may have stopped, or may be waiting for this destructor.
+    MemberAccess::Abandon(*this);
+    // A handler may be waiting for the member's thread, or may be blocked for good by exit().
+    executor->Close(impl_, impl_->OnMembersThread() ? absl::Seconds(1)
+                           : os::WithinExit()       ? impl_->handler_timeout
+                                                    : absl::InfiniteDuration());
+    Stop();
+    Stop();
+  }
+  if (!impl_->OnOwnThread()) {
     impl_->thread->Finish(impl_->thread);
     // A handler that calls exit() during exit() may be blocked for good. At any other time the
     // program goes on to destroy what its handlers use, so they must have returned.
     if (!os::WithinExit()) {
       handlers.Drain();
     } else if (!handlers.DrainFor(impl_->handler_timeout)) {
+      MemberAccess::Abandon(*this);
       handlers.Abandon([impl = impl_] {});
     }
     return;
   }
   // No handler can release the slots any more, so the member must not wait for that.
+  MemberAccess::Abandon(*this);
   handlers.Abandon([impl = impl_] { impl->thread->Wait(); });
   Stop();
   Stop();

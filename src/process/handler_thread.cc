@@ -98,7 +98,7 @@ std::string HandlerThread::Excess() const {
   if (waiting_handlers_ >= limits_.most_waiting) {
     return absl::StrCat(waiting_handlers_, " calls wait for the handlers: make these faster");
   }
-  if (waiting_handlers_ == 0 || running_ == nullptr ||
+  if ((waiting_handlers_ + waiting_messages_ == 0 && !awaited_) || running_ == nullptr ||
       absl::FromChrono(Clock::now() - began_) < limits_.longest_call)
     return "";
   return absl::StrCat("the handler ", running_, " has run for more than ",
@@ -113,14 +113,16 @@ bool HandlerThread::KeepsUp() {
   if (excess.empty()) return true;
   behind_ = true;
   lock.unlock();
-  const absl::Status notice = absl::DeadlineExceededError(absl::StrCat(
-      "this member gives up its slots until its handlers have caught up, because ", excess));
+  Alarm(absl::DeadlineExceededError(absl::StrCat(
+      "this member gives up its slots until its handlers have caught up, because ", excess)));
+  return false;
+}
+
+void HandlerThread::Alarm(const absl::Status& notice) {
   const LogLine line = MakeLogLine(LogLevel::kWarning, NoticeInLog(Sv(notice.message())));
-  // The program's own listeners wait behind the handler that may never return.
   PrintLogLine(line);
   Tell(notice);
   Log(line);
-  return false;
 }
 
 HandlerThread::Call HandlerThread::TakeNext() {
@@ -150,6 +152,7 @@ void HandlerThread::Serve() {
     if (Idle()) break;
     Call call = TakeNext();
     running_ = call.name;
+    awaited_ = call.kind == Kind::kMessages;
     began_ = Clock::now();
     const size_t dropped = waiting_notices_ == 0 ? std::exchange(dropped_notices_, 0) : 0;
     lock.unlock();

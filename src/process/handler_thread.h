@@ -29,8 +29,10 @@ namespace clusterkit {
 class HandlerThread {
  public:
   enum class Kind : uint8_t {
-    kHandler,  // Never dropped. Whoever posts these must heed KeepsUp().
-    kNotice,   // Dropped while `most_waiting` of this kind wait.
+    kHandler,   // Never dropped. Whoever posts these must heed KeepsUp().
+    kMessages,  // Never dropped. The member limits these itself, so they count toward no limit
+                // here.
+    kNotice,    // Dropped while `most_waiting` of this kind wait.
   };
   struct Limits {
     size_t most_waiting = 0;  // Of each kind, and of each level of the log.
@@ -52,6 +54,8 @@ class HandlerThread {
   void Abandon(absl::AnyInvocable<void()> last);
   // `name` is that of the handler, for warnings.
   void Post(Kind kind, const char* name, absl::AnyInvocable<void()> call);
+  // Tells both listeners, and also standard error, because they may wait behind a handler.
+  void Alarm(const absl::Status& notice);
   void Tell(const absl::Status& notice);  // To `on_notice`.
   void Log(const LogLine& line);          // To `on_log`.
   // Waits until no call waits or runs. Not from a call.
@@ -81,6 +85,7 @@ class HandlerThread {
   bool Empty() const { return calls_.empty() && lines_.empty(); }               // Likewise.
   bool Idle() const { return (Empty() || abandoned_) && running_ == nullptr; }  // Likewise.
   size_t& Waiting(Kind kind) {
+    if (kind == Kind::kMessages) return waiting_messages_;
     return kind == Kind::kNotice ? waiting_notices_ : waiting_handlers_;
   }
 
@@ -97,6 +102,8 @@ class HandlerThread {
   std::deque<LogLine> lines_;
   std::array<size_t, static_cast<size_t>(LogLevel::kError) + 1> waiting_lines_ = {};  // By level.
   size_t waiting_handlers_ = 0, waiting_notices_ = 0, dropped_notices_ = 0, dropped_lines_ = 0;
+  size_t waiting_messages_ = 0;
+  bool awaited_ = false;           // A sender or a gain waits for the call in hand.
   const char* running_ = nullptr;  // The name of the call in hand.
   Clock::time_point began_;
   bool started_ = false, behind_ = false, closing_ = false, abandoned_ = false;

@@ -14,6 +14,7 @@
 #include "absl/time/clock.h"
 #include "adapters/os/random_seed.h"
 #include "admin/overview/overview_json.h"
+#include "base/guarded.h"
 #include "base/status_macros.h"
 #include "clusterkit/http/endpoint.h"
 #include "clusterkit/random.h"
@@ -40,7 +41,7 @@ class HttpMonitorImpl final : public HttpMonitor {
     site.hostname = parts_.node.options().details.hostname;
     site.events = &events_;
     site.report = [this] { return StatusReport(); };
-    site.metrics = [this] { return MetricsText(); };
+    site.metrics = [this, own = options.metrics] { return MetricsText(own); };
     site.health = [this] { return Probe(/*readiness=*/false); };
     site.readiness = [this] { return Probe(/*readiness=*/true); };
     const auto listen_at = [&](const std::string& host) {
@@ -95,10 +96,16 @@ class HttpMonitorImpl final : public HttpMonitor {
                         admin::OverviewJson(copies->overview, admin::Assess(copies->overview))};
   }
 
-  std::optional<std::string> MetricsText() {
+  std::optional<std::string> MetricsText(const std::function<std::string()>& own) {
     const std::optional<Copies> copies = Copy();
     if (!copies) return std::nullopt;
-    return MetricsOf(copies->cluster.metrics, copies->report, copies->overview);
+    std::string text = MetricsOf(copies->cluster.metrics, copies->report, copies->overview);
+    if (!own) return text;
+    const absl::StatusOr<std::string> added =
+        Guarded([&]() -> absl::StatusOr<std::string> { return own(); });
+    text += added.value_or("# ServerOptions::metrics has thrown an exception.");
+    if (!text.ends_with('\n')) text += '\n';
+    return text;
   }
 
   absl::Status Probe(bool readiness) {

@@ -1,8 +1,10 @@
 // /metrics of a Server. docs/observability.md lists them.
 
+#include <algorithm>
 #include <array>
 #include <map>
 #include <string>
+#include <string_view>
 #include <utility>
 
 #include "absl/strings/str_cat.h"
@@ -111,6 +113,34 @@ void AddOtherClusters(const admin::Overview::Own& own, http::MetricsPage& page) 
   }
 }
 
+// The node's other metrics tell of elections, replicas and the insides of the bus.
+void AddNodeOfGroup(const Metrics& node, http::MetricsPage& page) {
+  constexpr auto kNames = std::to_array<std::string_view>({"controller",
+                                                           "failures_survived",
+                                                           "health_changes",
+                                                           "lease_seconds",
+                                                           "links_ended",
+                                                           "links_refused",
+                                                           "links_up",
+                                                           "nodes_fail",
+                                                           "nodes_known",
+                                                           "nodes_pfail",
+                                                           "ping_round_trip_seconds",
+                                                           "record_generation",
+                                                           "record_version",
+                                                           "save_seconds",
+                                                           "slots_covered",
+                                                           "slots_gained",
+                                                           "slots_lost",
+                                                           "slots_owned",
+                                                           "state_ok",
+                                                           "voter",
+                                                           "voters"});
+  for (const NamedMetric& metric : ListMetrics(node)) {
+    if (std::ranges::contains(kNames, metric.name)) page.Add(metric);
+  }
+}
+
 void AddGroup(const admin::Overview& overview, const admin::Overview::Node& self,
               http::MetricsPage& page) {
   const admin::GroupSummary group = admin::SummaryOfGroup(overview);
@@ -174,7 +204,7 @@ std::string MetricsOf(const Metrics& node, const ServiceReport& report,
   AddOtherClusters(self.own(), page);
   if (overview.group()) {
     AddGroup(overview, self, page);
-    page.Add(node);
+    AddNodeOfGroup(node, page);
     return page.Take();
   }
   page.Single("clusterkit_shards", "Shards in the cluster.", kGauge, overview.shards_size());

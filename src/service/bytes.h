@@ -1,4 +1,4 @@
-// Numbers and texts as bytes.
+// The entries of a log, and their parts, as bytes.
 
 #ifndef CLUSTERKIT_SRC_SERVICE_BYTES_H_
 #define CLUSTERKIT_SRC_SERVICE_BYTES_H_
@@ -12,6 +12,7 @@
 #include <string_view>
 #include <utility>
 
+#include "base/bytes.h"
 #include "clusterkit/slot.h"
 #include "clusterkit/types.h"
 #include "service/storage/record.h"
@@ -42,30 +43,18 @@ struct RawBytes {
 };
 
 template <typename Out>
-class BasicBytesWriter {
+class BasicBytesWriter : public ByteWriter<Out> {
  public:
-  BasicBytesWriter() = default;
-  explicit BasicBytesWriter(Out before) : out_(std::move(before)) {}
+  using ByteWriter<Out>::ByteWriter, ByteWriter<Out>::Bytes, ByteWriter<Out>::Number,
+      ByteWriter<Out>::Raw;
 
-  void Number(uint64_t value) {  // Seven bits a byte, the lowest first.
-    for (; value >= 128; value >>= 7) out_.push_back(static_cast<char>(value | 128));
-    out_.push_back(static_cast<char>(value));
-  }
   // As Number().
   void Time(uint64_t micros) {
     if (!kWordsOfTimes || micros >> 49 == 0 || micros >> 56 != 0) return Number(micros);
     uint64_t word = (micros & 0x000000000fffffff) | (micros & 0x00fffffff0000000) << 4;
     word = (word & 0x00003fff00003fff) | (word & 0x0fffc0000fffc000) << 2;
     word = (word & 0x007f007f007f007f) | (word & 0x3f803f803f803f80) << 1 | kSevenMore;
-    out_.append(std::string_view(reinterpret_cast<const char*>(&word), sizeof(word)));
-  }
-  void Bytes(std::string_view bytes) {
-    Number(bytes.size());
-    out_.append(bytes);
-  }
-  template <typename Tag>
-  void Id(const RandomId<Tag>& id) {
-    out_.append(reinterpret_cast<const char*>(id.bytes.data()), id.bytes.size());
+    Raw(std::string_view(reinterpret_cast<const char*>(&word), sizeof(word)));
   }
   void At(const Position& position) {
     Number(position.term.value);
@@ -95,56 +84,23 @@ class BasicBytesWriter {
     Number(record.slot.value);
     Bytes(record.data);
   }
-  void Raw(std::string_view bytes) { out_.append(bytes); }
-  size_t size() const { return out_.size(); }
-  void Reserve(size_t bytes) { out_.reserve(bytes); }
-  Out Take() { return std::move(out_); }
-
- private:
-  Out out_;
 };
 using BytesWriter = BasicBytesWriter<std::string>;
 
-// After the first error everything reads as zero and empty.
-class BytesReader {
+class BytesReader : public ByteReader {
  public:
-  explicit BytesReader(std::string_view bytes) : rest_(bytes) {}
+  using ByteReader::ByteReader;
 
-  uint64_t Number() {
-    uint64_t value = 0;
-    // Unrolled, each length has a branch of its own, which the processor predicts.
-#pragma GCC unroll 10
-    for (size_t i = 0; i < 10; ++i) {
-      if (i == rest_.size()) break;
-      const auto byte = static_cast<uint8_t>(rest_[i]);
-      value |= static_cast<uint64_t>(byte & 127) << 7 * i;
-      if (byte >= 128) continue;
-      rest_.remove_prefix(i + 1);
-      return value;
-    }
-    return Fail();
-  }
-  // At most `most`.
-  uint64_t Number(uint64_t most) {
-    const uint64_t value = Number();
-    return value <= most ? value : Fail();
-  }
   // As Number(kLatestTime).
   uint64_t Time() {
     uint64_t word = 0;
-    if (kWordsOfTimes && rest_.size() >= sizeof(word))
-      std::memcpy(&word, rest_.data(), sizeof(word));
+    if (kWordsOfTimes && rest().size() >= sizeof(word))
+      std::memcpy(&word, rest().data(), sizeof(word));
     if ((word & 0x8080808080808080) != kSevenMore) return Number(kLatestTime);
-    rest_.remove_prefix(sizeof(word));
+    Raw(sizeof(word));
     word = (word & 0x007f007f007f007f) | (word & 0x7f007f007f007f00) >> 1;
     word = (word & 0x00003fff00003fff) | (word & 0x3fff00003fff0000) >> 2;
     return (word & 0x000000000fffffff) | (word & 0x0fffffff00000000) >> 4;
-  }
-  std::string_view Bytes() { return Cut(Number()); }
-  template <typename Tag>
-  void Id(RandomId<Tag>& id) {
-    const std::string_view bytes = Cut(id.bytes.size());
-    std::copy(bytes.begin(), bytes.end(), id.bytes.begin());
   }
   Position At() {
     Position position;
@@ -166,7 +122,7 @@ class BytesReader {
     RecordHeader header;
     const uint64_t marked = Number(), form = marked & ~kFailedForm;
     if (form > static_cast<uint64_t>(RecordHeader::Form::kQuery)) Fail();
-    header.form = static_cast<RecordHeader::Form>(ok_ ? form : 0);
+    header.form = static_cast<RecordHeader::Form>(ok() ? form : 0);
     header.failed = marked != form;
     header.time = Time();
     header.request = header.form == RecordHeader::Form::kMarks
@@ -187,15 +143,6 @@ class BytesReader {
     *this = in;
     return record;
   }
-  // Of things that take one byte or more each.
-  uint64_t Count() { return Number(rest_.size()); }
-  uint64_t Fail() {
-    ok_ = false;
-    rest_ = {};
-    return 0;
-  }
-  bool ok() const { return ok_; }
-  std::string_view rest() const { return rest_; }
 
  private:
   RecordView RecordFields() {
@@ -204,17 +151,8 @@ class BytesReader {
     if ((kind & ~kWithHeader) > static_cast<uint64_t>(Record::Kind::kLoadEnds)) Fail();
     const RecordHeader header = (kind & kWithHeader) != 0 ? Header() : RecordHeader();
     const SlotId slot = Slot();
-    return {at, static_cast<Record::Kind>(ok_ ? kind & ~kWithHeader : 0), slot, Bytes(), header};
+    return {at, static_cast<Record::Kind>(ok() ? kind & ~kWithHeader : 0), slot, Bytes(), header};
   }
-  std::string_view Cut(uint64_t size) {
-    if (size > rest_.size()) size = Fail();
-    const std::string_view bytes = rest_.substr(0, size);
-    rest_.remove_prefix(size);
-    return bytes;
-  }
-
-  std::string_view rest_;
-  bool ok_ = true;
 };
 
 }  // namespace clusterkit

@@ -5,8 +5,10 @@
 #include <chrono>
 #include <csignal>
 #include <functional>
+#include <map>
 #include <memory>
 #include <mutex>
+#include <optional>
 #include <stdexcept>
 #include <string>
 #include <string_view>
@@ -383,6 +385,141 @@ TEST_CASE("an arbiter that hangs is told, and does not keep its member from endi
   CHECK_FALSE(arbiter->returned);
   arbiter->freed = true;
   CHECK(ComesTrue([&] { return arbiter.use_count() == 1; }));
+}
+
+// A program's event loop, which can hang.
+struct HostLoop {
+  void Post(absl::AnyInvocable<void()> task) {
+    const std::lock_guard lock(mutex);
+    tasks.push_back(std::move(task));
+  }
+  void Run(const std::stop_token& stop) {
+    for (; !stop.stop_requested(); std::this_thread::sleep_for(std::chrono::microseconds(200))) {
+      std::unique_lock lock(mutex);
+      if (hangs) continue;
+      auto due = std::exchange(tasks, {});
+      lock.unlock();
+      for (auto& task : due) task();
+    }
+  }
+
+  std::mutex mutex;
+  std::vector<absl::AnyInvocable<void()>> tasks;
+  std::atomic<bool> hangs = false;
+  std::jthread thread{[this](const std::stop_token& stop) { Run(stop); }};
+};
+
+// Counts the messages for each slot, and says whether it runs on its loop.
+struct Tally final : StatefulWorker {
+  void OnMessage(GroupMessage message) override {
+    if (std::this_thread::get_id() != loop.thread.get_id()) return;
+    message.Reply(counts[message.guard().slot()] += "|");
+  }
+  std::optional<std::string> Export(SlotId slot) override {
+    const auto count = counts.extract(slot);
+    return count ? std::optional(count.mapped()) : std::nullopt;
+  }
+  absl::Status Import(SlotId slot, std::string_view piece) override {
+    counts[slot] = piece;
+    return absl::OkStatus();
+  }
+  void Drop(const SlotSet& slots) override {
+    std::erase_if(counts, [&](const auto& count) { return slots.Contains(count.first); });
+  }
+  Group::Options OnLoop() {
+    Group::Options options{.worker = this};
+    options.server.node.quick_detection = false;  // A busy machine must end no lease.
+    options.executor = [this](absl::AnyInvocable<void()> task) { loop.Post(std::move(task)); };
+    options.on_stopped = [this](int status) { exit_status = status; };
+    return options;
+  }
+
+  std::map<SlotId, std::string> counts;
+  std::atomic<int> exit_status = -1;
+  HostLoop loop;
+};
+
+TEST_CASE("a client's messages follow the state from one program's loop to the next") {
+  std::array<Tally, 2> tallies;
+  Workers workers;
+  Group& first = workers.Start(tallies[0].OnLoop());
+  REQUIRE(ComesTrue([&] { return first.TokenFor(kLastSlot).has_value(); }));
+  const auto client = Client::Connect({workers.seed});
+  REQUIRE(client.ok());
+  CHECK((*client)->Send(kLastSlot, "") == Client::Result("|"));
+  Group& second = workers.Start(tallies[1].OnLoop());
+  REQUIRE(ComesTrue([&] { return second.TokenFor(kLastSlot).has_value(); }));
+  CHECK((*client)->Send(kLastSlot, "") == Client::Result("||"));
+  CHECK(absl::IsInvalidArgument((*client)->Write(kLastSlot, "").status()));
+  const auto stopped_at = std::chrono::steady_clock::now();
+  second.Stop();
+  REQUIRE(ComesTrue([&] { return tallies[1].exit_status == 0; }));
+  // The member has redirected its clients for longer than they pause between two attempts.
+  CHECK(std::chrono::steady_clock::now() - stopped_at > std::chrono::milliseconds(500));
+  CHECK(absl::IsFailedPrecondition(second.Send(kLastSlot, "", nullptr)));
+  CHECK((*client)->Send(kLastSlot, "") == Client::Result("|||"));
+
+  std::atomic<uint64_t> version = 0;
+  const auto note = [&](const absl::StatusOr<uint64_t>& result) { version = result.value_or(0); };
+  REQUIRE(first.SetConfigAsync("value", 0, note).ok());
+  CHECK(ComesTrue([&] { return version == 1; }));
+}
+
+TEST_CASE("a member whose loop hangs gives up its slots, and does not wait for that loop to end") {
+  Tally tally;
+  Workers workers;
+  Group::Options options = tally.OnLoop();
+  options.handler_timeout = absl::Seconds(1);
+  Group& member = workers.Start(options);
+  const auto owns = [&] { return member.TokenFor(kLastSlot).has_value(); };
+  REQUIRE(ComesTrue(owns));
+  const auto client = Client::Connect({workers.seed});
+  REQUIRE(client.ok());
+  CHECK((*client)->Send(kLastSlot, "") == Client::Result("|"));
+  const SlotGuard guard = member.Hold(kFirstSlot);
+  tally.loop.hangs = true;
+  REQUIRE(ComesTrue(std::not_fn(owns)));
+  CHECK_FALSE(guard);
+  CHECK(ComesTrue([&] { return workers.Said("until its executor runs again"); }));
+
+  // Nobody else has served the slot.
+  tally.loop.hangs = false;
+  CHECK((*client)->Send(kLastSlot, "") == Client::Result("||"));
+  tally.loop.hangs = true;
+  workers.members.clear();
+  tally.loop.hangs = false;
+  std::this_thread::sleep_for(std::chrono::milliseconds(20));
+  CHECK(tally.exit_status == -1);
+}
+
+TEST_CASE("the HTTP port shows the program's metrics, its readiness, and a loop that hangs") {
+  Tally tally;
+  Workers workers;
+  Group::Options options = tally.OnLoop();
+  options.handler_timeout = absl::Seconds(1);
+  options.server.http_port = ReservePort();
+  options.server.metrics = [] { return "rooms_open 7\n"; };
+  const auto shows = [&](const char* path, const char* text) {
+    return ComesTrue([&] {
+      RawSocket socket;
+      socket.Connect(options.server.http_port);
+      socket.Send(
+          absl::StrCat("GET ", path, " HTTP/1.1\r\nHost: localhost\r\nConnection: close\r\n\r\n"));
+      return absl::StrContains(socket.Receive(1 << 20), text);
+    });
+  };
+  Group& member = workers.Start(options);
+  REQUIRE(shows("/readyz", "HTTP/1.1 200"));
+  CHECK(shows("/metrics", "\nrooms_open 7\n"));
+  member.SetReady(false);
+  CHECK(shows("/readyz", "HTTP/1.1 503"));
+  member.SetReady(true);
+  CHECK(shows("/readyz", "HTTP/1.1 200"));
+  CHECK(shows("/healthz", "HTTP/1.1 200"));
+  tally.loop.hangs = true;
+  CHECK(shows("/healthz", "HTTP/1.1 503"));
+  tally.loop.hangs = false;
+  CHECK(shows("/healthz", "HTTP/1.1 200"));
 }
 
 TEST_CASE("a group without seeds is refused") {

@@ -133,7 +133,7 @@ TEST_CASE("the largest group fits into a frame, and a difference leaves its conf
   });
   const std::string bytes =
       Encode(NoteOfOwner(version, {.config = ConfigRequest{1, 0, {}, value}}));
-  CHECK(bytes.size() < Options().max_frame_bytes);
+  CHECK(bytes.size() < Options::ForGroup().max_frame_bytes);
   const ControlMessage read = DecodeControlMessage(bytes).value_or(ControlMessage());
   REQUIRE(read.report);
   CHECK(read.raft.value_or(Raft::Message()).commit->content->config->value == value);
@@ -142,6 +142,16 @@ TEST_CASE("the largest group fits into a frame, and a difference leaves its conf
   const Difference difference = Subtract(next, *version.content);
   CHECK(difference.changed.content->config == nullptr);
   CHECK(Add(*version.content, difference)->content->config->value == value);
+}
+
+TEST_CASE("the metadata fits into a frame however many arrivals stay unconfirmed") {
+  SlotRuns scattered;
+  for (uint16_t slot = 0; slot < kSlotCount; slot += 2) scattered.Append({{slot}, {slot}});
+  const Version version = After(GroupOf(kMaxMembers, std::string(128, 'h')), [&](Proposal& next) {
+    for (int n = 0; n < 100; ++n)
+      next.Give(NodeId(next.content().members.At(0).id.node), scattered);
+  });
+  CHECK(Encode(NoteOfOwner(version, {})).size() < Options::ForGroup().max_frame_bytes);
 }
 
 TEST_CASE("a member's report that breaks a limit is malformed") {
@@ -168,8 +178,10 @@ TEST_CASE("a report counts only in the term that it names, and a change of confi
   };
   CHECK(answer({State::kAsks, {4}}).term == Epoch{5});
   CHECK(answer({State::kAsks, {4}}).term == Epoch{5});
-  CHECK_FALSE(answer({State::kResigned, {4}}).slots.Empty());
-  CHECK(answer({State::kResigned, {5}}).slots.Empty());
+  CHECK_FALSE(answer({State::kResigned, {4}, {5}}).slots.Empty());
+  CHECK_FALSE(
+      answer({State::kResigned, {5}, {4}}).slots.Empty());  // It may not know all its slots.
+  CHECK(answer({State::kResigned, {5}, {5}}).slots.Empty());
   for (int repeat = 0; repeat < 2; ++repeat) answer({.config = ConfigRequest{1, 0, {}, {"a"}}});
   CHECK(version.content->config->version == 1);
 }

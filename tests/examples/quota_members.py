@@ -45,12 +45,9 @@ class Member:
     def is_ready(self) -> bool:
         return call(self.http, "/readyz")[0] == 200
 
-    def take(self, tenant: object, amount: object = 1, **more: object) -> tuple[int, str]:
-        fields = {"tenant": tenant, "amount": amount, **more}
+    def take(self, tenant: object, amount: object = 1) -> tuple[int, str]:
+        fields = {"tenant": tenant, "amount": amount}
         return call(self.api, "/take", urllib.parse.urlencode(fields))
-
-    def owns(self, tenant: str) -> bool:
-        return self.take(tenant, 0, forwarded=1)[0] == 200
 
 
 class Members:

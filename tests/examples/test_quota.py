@@ -1,6 +1,7 @@
 """The quota service on a real PostgreSQL server."""
 
 import itertools
+import json
 import os
 import shutil
 import signal
@@ -75,13 +76,15 @@ class Quota(ExampleTest):
         self.assertEqual(server.sql("SELECT used FROM quota_usage WHERE tenant = 'late'"), "12")
 
     def check_freeze(self, members, server):
-        self.eventually(lambda: any(member.owns("acme") for member in members))
-        owner = next(member for member in members if member.owns("acme"))
+        self.assertEqual(members[0].take("acme", 0), (200, "6"))
+        told = self.run_to_end("clusterkit-ctl", members[0].port, "owner", "acme", "--json").stdout
+        port = int(json.loads(told)["address"].rpartition(":")[2])
+        owner = next(member for member in members if member.port == port)
         others = [member for member in members if member is not owner]
         token = "SELECT token FROM quota_usage WHERE tenant = 'acme'"
         before = int(server.sql(token))
         owner.process.send_signal(signal.SIGSTOP)
-        self.eventually(lambda: any(member.owns("acme") for member in others))
+        self.eventually(lambda: others[0].take("acme", 0)[0] == 200)
         # The successor has only read, and the database refuses the frozen owner already.
         self.assertGreater(int(server.sql(token)), before)
         self.assertEqual(others[0].take("acme"), (200, "7"))
@@ -93,9 +96,9 @@ class Quota(ExampleTest):
         done = self.run_to_end("clusterkit-ctl", members[0].port, "set-config", "8")
         self.assertEqual(done.returncode, 0, done.stdout)
         # A try that comes before the new limit counts, so each try has a tenant of its own.
+        # Thirty tenants in a row are spread over all members.
         tenants = itertools.count()
-        for member in members:
-            self.eventually(lambda: member.take(next(tenants), 9, forwarded=1)[0] == 429)
+        self.eventually(lambda: all(members[0].take(next(tenants), 9)[0] == 429 for _ in range(30)))
         self.eventually(lambda: members[1].take("acme") == (200, "8"))
         self.assertEqual(members[2].take("acme")[0], 429)
         self.run_to_end("clusterkit-ctl", members[0].port, "set-config", "5k")

@@ -194,6 +194,24 @@ TEST_CASE("a frozen member has no token when it thaws, and its successor has wai
   CHECK(group.EvensOut(Seconds(10)));
 }
 
+TEST_CASE("without quick detection, a pause of three quarters of a lease costs a member nothing") {
+  BareGroup group(3);
+  for (const Name& name : group.cluster.names()) {
+    Options options = group.cluster.node(name).options();
+    options.quick_detection = false;
+    REQUIRE(group.cluster.node(name).Reconfigure(options).ok());
+  }
+  const int lost = group.diaries["n0"].lost + group.diaries["n1"].lost + group.diaries["n2"].lost;
+  for (int round = 0; round < 60; ++round) {
+    group.cluster.Advance(Seconds(3) + Milliseconds(37 * round));
+    const Name name = absl::StrCat("n", round % 3);
+    group.cluster.Pause(name);
+    group.cluster.Advance(Options::ForGroup().ServeLease() * 3 / 4);
+    group.cluster.Resume(name);
+  }
+  CHECK(group.diaries["n0"].lost + group.diaries["n1"].lost + group.diaries["n2"].lost == lost);
+}
+
 // Two changes apart, the voters that back a grant need not include one of those that end it.
 TEST_CASE("the voters do not change again while a grant rests on their former list") {
   BareGroup group(3);
@@ -202,13 +220,22 @@ TEST_CASE("the voters do not change again while a grant rests on their former li
       cluster.NameOf(cluster.node("n0").view()->record()->controller.value_or(NodeId()));
   const Name member = controller == "n1" ? "n2" : "n1";  // Not the seed.
   group.diaries[member].holds_back = true;
+  const auto cut_from_others = [&] {
+    for (const Name& other : cluster.names()) {
+      if (other == controller || other == member) continue;
+      cluster.SetFaults(member, other, {.cut = true});
+      cluster.SetFaults(other, member, {.cut = true});
+    }
+  };
+  // The grant must rest on two voters only, because all three are also a majority of four.
+  cut_from_others();
+  const Instant backed_by_all = cluster.node(member).view()->grant_lease()->until();
+  REQUIRE(cluster.AdvanceUntil(
+      [&] { return cluster.node(member).view()->grant_lease()->until() > backed_by_all; },
+      Seconds(2)));
   group.Add();
   group.Add();
-  for (const Name& other : cluster.names()) {
-    if (other == controller || other == member) continue;
-    cluster.SetFaults(member, other, {.cut = true});
-    cluster.SetFaults(other, member, {.cut = true});
-  }
+  cut_from_others();
   const auto voters = [&] { return cluster.node(controller).view()->voters().size(); };
   for (int i = 0; i < 100'000 && voters() == 3; ++i) cluster.Advance(absl::Microseconds(100));
   REQUIRE(voters() == 4);

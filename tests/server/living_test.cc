@@ -418,7 +418,7 @@ TEST_CASE("a handler that never returns does not keep a global member's process 
   const Place place;
   CHECK(RunHost([&] {
           Group::Options options = place.Member();
-          options.grants.release_timeout = options.handler_timeout = absl::Milliseconds(100);
+          options.handler_timeout = options.grants.release_timeout = absl::Milliseconds(100);
           options.grants.lost = [](const Grant&) { Idle(); };
           static const auto kGroup = Must(Group::Start(options));
           AwaitSlots(*kGroup);
@@ -451,7 +451,7 @@ TEST_CASE("a member that is no global waits for a handler beyond handler_timeout
   const Place place;
   CHECK(RunHost([&] {
           Group::Options options = place.Member();
-          options.grants.release_timeout = options.handler_timeout = absl::Milliseconds(10);
+          options.handler_timeout = options.grants.release_timeout = absl::Milliseconds(10);
           options.grants.lost = [](const Grant&) {
             std::this_thread::sleep_for(std::chrono::seconds(1));
             Say("returned");

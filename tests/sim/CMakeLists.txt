@@ -21,7 +21,7 @@ clusterkit_test(sim_test LABEL sim
   LINK sim_support clusterkit::sim)
 
 clusterkit_test(sim_group_test LABEL sim
-  SOURCES group_test.cc
+  SOURCES group_test.cc ../group/state_test.cc
   LINK clusterkit::sim)
 
 clusterkit_slow_tests(sim_test)

@@ -104,10 +104,10 @@ void SayMembers(const Overview& overview, const admin::Roster& roster,
   Table rows = {{"MEMBER", "ID", "ZONE", "HEALTH", "SLOTS", "VOTE"}};
   for (const admin::GroupSummary::Member& member : group.members) {
     const Overview::Node& node = *member.node;
-    rows.push_back({roster.NameOf(node.id()), admin::ShortId(node.id()),
-                    node.zone().empty() ? "-" : admin::Printable(node.zone()),
-                    admin::Word(node.health()), absl::StrCat(member.slots.Count()),
-                    VoteOf(node, overview)});
+    rows.push_back(
+        {roster.NameOf(node.id()), admin::ShortId(node.id()),
+         node.zone().empty() ? "-" : admin::Printable(node.zone()), admin::Word(node.health()),
+         absl::StrCat(member.served == 0 ? 0 : member.slots.Count()), VoteOf(node, overview)});
   }
   SayTable(rows);
 }
@@ -122,11 +122,21 @@ void SayShares(const admin::GroupSummary& group) {
     std::vector<std::string>& row = rows.emplace_back();
     row.push_back(admin::ShortId(member.node->id()));
     row.push_back(absl::StrCat(member.StateWord(), idle ? " (not serving)" : ""));
-    if (in_partitions) row.push_back(absl::StrCat(group.partitions.Within(member.slots).Count()));
+    if (in_partitions)
+      row.push_back(absl::StrCat(idle ? 0 : group.partitions.Within(member.slots).Count()));
     row.push_back(member.weight ? absl::StrCat(*member.weight) : "?");
     row.push_back(TokenText(member));
   }
   SayTable(rows);
+}
+
+void SayMetadata(const Overview& overview) {
+  Table rows = {{"ID", "METADATA"}};
+  for (const Overview::Node& node : overview.nodes()) {
+    if (!node.metadata().empty())
+      rows.push_back({admin::ShortId(node.id()), admin::MetadataText(node)});
+  }
+  if (rows.size() > 1) SayTable(rows);
 }
 
 void SayShards(const Overview& overview, const admin::Roster& roster) {
@@ -193,6 +203,7 @@ Exit ShowStatus(Session& session, const Arguments& /*arguments*/) {
       SayNodes(*overview, roster);
       SayShards(*overview, roster);
     }
+    SayMetadata(*overview);
     if (!assessment.moves.empty()) Say("");
     for (const admin::Assessment::Move& move : assessment.moves)
       Say(move.percent ? absl::StrCat(move.text, ", ", *move.percent, " % done") : move.text);

@@ -104,7 +104,7 @@ Lines HelpPanel(bool of_group) {
   const auto explain = [&lines](const char* text) { lines.emplace_back(text, kText); };
   if (of_group) {
     explain("token    the greatest that a member holds;  <= N: a bound, if it was not asked");
-    explain("weight   a member's share beside the others';  ?: it was not asked");
+    explain("weight   a member's share beside the others';  ?: it has not been heard");
     explain("release  slots that a member has yet to give up in a planned move");
   } else {
     explain("epoch    version of a shard's claim to its slots; the greater one wins");

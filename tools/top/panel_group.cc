@@ -86,14 +86,15 @@ Lines MembersPanel(const Scene& scene, const Status& status, size_t height) {
                                   kText);
     row.AddLeft(NameOf(*node), kAddress, node->self ? kBold : kText).Add(" ");
     row.AddLeft(member->state, kState, StyleOfLevel(member->state));
-    row.AddRight(absl::StrCat(group.partitions == 0 ? member->slots : member->partitions), kShare,
+    const int share = group.partitions == 0 ? member->slots : member->partitions;
+    row.AddRight(absl::StrCat(member->served == 0 ? 0 : share), kShare,
                  member->served < member->slots ? kBad : kText);
     row.AddRight(member->releasing == 0 ? "-" : absl::StrCat(member->releasing), kFigure);
-    row.AddRight(own != nullptr && own->weight.has_value() ? absl::StrCat(*own->weight) : "?",
-                 kFigure);
+    const std::optional<int64_t> weight = (own != nullptr ? own : member)->weight;
+    row.AddRight(weight ? absl::StrCat(*weight) : "?", kFigure);
     row.AddRight(TokenText(*member, own), kToken, own != nullptr ? kText : kSoft).Add("  ");
     row.AddLeft(node->id == group.controller ? "controller" : member->voter ? "voter" : "-", kVote);
-    row.Add(member->zone.empty() ? "-" : member->zone);
+    row.Add(member->zone.empty() ? "-" : member->zone).Add(member->metadata, kSoft);
     if (node->id != scene.ui.node) continue;
     row.Mark();
     selected = rows.size() - 1;

@@ -12,6 +12,7 @@
 
 #include "absl/status/status.h"
 #include "absl/strings/str_cat.h"
+#include "clusterkit/printable.h"
 
 namespace clusterkit_top {
 namespace {
@@ -267,6 +268,11 @@ Group::Member ReadMember(const Json& object) {
   member.id = Text(object, "id");
   member.zone = TextOrNull(object, "zone").value_or("");
   member.state = Text(object, "state");
+  const Json pairs = object.value("metadata", Json::object());
+  for (const auto& [key, value] : pairs.items()) {
+    absl::StrAppend(&member.metadata, "  ", clusterkit::PrintableText(key), "=",
+                    Text(pairs, key.c_str()));
+  }
   member.voter = object.at("voter").get<bool>();
   member.slots = Small(object, "slot_count", kSlotCount);
   if (!object.at("partitions").is_null()) {

@@ -72,11 +72,11 @@ struct Traffic {
 // What a member says of its group.
 struct Group {
   struct Member {
-    std::string id, zone, state;
+    std::string id, zone, state, metadata;
     bool voter = false;
     int slots = 0, partitions = 0, served = 0, releasing = 0;
-    std::optional<int64_t> weight, token;  // Only the member itself knows these.
-    std::optional<int64_t> token_bound;
+    std::optional<int64_t> token;  // Only the member itself knows it.
+    std::optional<int64_t> weight, token_bound;
   };
 
   int partitions = 0;  // Zero: it has none.

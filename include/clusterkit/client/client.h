@@ -159,15 +159,23 @@ class Client {
   // answers, so the call waits while the slot has no owner.
   absl::StatusOr<Owner> OwnerOf(Target target, const CallOptions& options = {});
 
-  // These work like Write and Read, but do not block. If they return OK, `done` is called exactly
-  // once with the result, on the client's thread. If they return an error, nothing was sent and
-  // `done` is not called.
+  // Passes `message` to GroupWorker::OnMessage at the slot's owner in a Group, and blocks until the
+  // reply comes. The call waits through a move. Unlike a write, a message is never repeated once it
+  // may have arrived, so the failure of its owner ends the call in Unknown. Any error but
+  // DeadlineExceeded and Cancelled may be the reply of a handler that has run.
+  Result Send(Target target, std::string message, const CallOptions& options = {});
+
+  // These work like Write, Read and Send, but do not block. If they return OK, `done` is called
+  // exactly once with the result, on the client's thread. If they return an error, nothing was sent
+  // and `done` is not called.
   //
   // `done` may be null. It must not block, but may make further asynchronous calls. If it throws,
   // the exception is caught and reported to ClientOptions::on_notice.
   absl::Status WriteAsync(Target target, std::string record, Done done,
                           const CallOptions& options = {});
   absl::Status ReadAsync(Target target, std::string query, Done done,
+                         const CallOptions& options = {});
+  absl::Status SendAsync(Target target, std::string message, Done done,
                          const CallOptions& options = {});
 
  private:

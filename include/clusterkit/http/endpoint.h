@@ -127,6 +127,7 @@ class MetricsPage {
   void Single(std::string name, std::string_view help, NamedMetric::Type type, double value);
   // All of ListMetrics, with the prefix clusterkit_.
   void Add(const Metrics& metrics);
+  void Add(const NamedMetric& metric);  // One of them.
 
   std::string Take() { return std::move(text_); }
 

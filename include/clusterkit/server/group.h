@@ -62,10 +62,10 @@ namespace clusterkit {
 // - If you set no `revoked` handler, a planned move waits until `lost` has returned.
 class Group : public GroupHandle {
  public:
-  // The limit of the queue. While this many handler calls are queued, the member gives up its
-  // slots, as described at Options::handler_timeout. While this many notices are queued, further
-  // notices are dropped, and a later notice says how many. Log lines are limited in the same way,
-  // separately for each level.
+  // The limit of the second thread's queue. While this many handler calls are queued, the member
+  // gives up its slots, as described at Options::handler_timeout. While this many notices are
+  // queued, further notices are dropped, and a later notice says how many. Log lines are limited in
+  // the same way, separately for each level.
   static constexpr size_t kMaxWaitingCalls = 1024;
 
   struct Options {
@@ -86,10 +86,13 @@ class Group : public GroupHandle {
 
     // The member's address, TLS, log and other settings that a group shares with a Server.
     // - `seeds` is required. The member finds its group at these addresses.
-    // - Of `service`, only `on_notice` and `placement.weight` have an effect.
+    // - Of `service`, only `on_notice`, `placement.weight` and `max_request_bytes`, which limits
+    //   the messages of clients, have an effect.
     // - The node timeout is 2.5 s by default. If you assign a whole ServerOptions, begin with
     //   ServerOptions::ForGroup() to keep that.
-    // - Clients may ask who owns a key. The answer includes the owner's `node.details.metadata`.
+    // - Clients may send messages to GroupWorker::OnMessage, and may ask who owns a key. That
+    // answer
+    //   includes the owner's `node.details.metadata`.
     // - With `handle_signals`, SIGTERM and SIGINT call Stop() on every Group of the process that
     //   has this option, until the last such Group is destroyed.
     ServerOptions server = ServerOptions::ForGroup();
@@ -99,17 +102,27 @@ class Group : public GroupHandle {
     std::function<void(uint64_t version, std::string_view value)> on_config = {};
     // Lets the group survive the loss of all members but one. May be null. See Ownership::arbiter.
     std::shared_ptr<Arbiter> arbiter = nullptr;
-    // Protects the group from a handler that hangs. If one call has run for this long and a handler
-    // call is queued behind it, the member gives up its slots and fails /healthz until all calls
-    // have ended. The member keeps its vote, and writes a warning, which also goes to standard
-    // error. At least 1 ms.
-    absl::Duration handler_timeout = absl::Minutes(1);
+    // Protects the group from a program that hangs. If one call has run for this long and a handler
+    // call is queued behind it, or if `executor` has let a task wait for this long, the member
+    // gives up its slots and fails /healthz until all calls have ended. The member keeps its vote,
+    // and writes a warning, which also goes to standard error. At least 1 ms. Unset means one
+    // minute, or five seconds with an `executor`.
+    std::optional<absl::Duration> handler_timeout = std::nullopt;
     // Is called when the list of members has changed. See Ownership::on_members.
     std::function<void(const std::vector<MemberInfo>& members)> on_members = {};
     // Your worker, as an alternative to the callbacks. Not owned, and must outlive the Group.
     GroupWorker* worker = nullptr;
     // The number of partitions, or 0 if each slot moves by itself. See Ownership::partitions.
     int partitions = 0;
+    // Runs the handlers on your own event loop or thread pool, instead of the second thread. It
+    // gets one task at a time, from any thread, and must run that task. `on_notice` and
+    // `on_log` stay on the second thread. May be null. For Asio:
+    //
+    //   options.executor = [&io](auto task) { asio::post(io, std::move(task)); };
+    std::function<void(absl::AnyInvocable<void()> task)> executor = {};
+    // Is called as the last handler when the member has ended, with the result of Wait(). Keep the
+    // executor running until then. May be null.
+    std::function<void(int exit_status)> on_stopped = {};
   };
 
   // Starts the member, and returns as soon as the member listens, which may be before it has
@@ -121,9 +134,9 @@ class Group : public GroupHandle {
   // Stops the member if it still runs, and waits for the member and its handlers. During exit(),
   // the wait for the handlers lasts at most `handler_timeout`.
   //
-  // If a handler destroys the Group, the member ends without handing its slots over, and no further
-  // handler is called. If `on_event` or `on_record_event` destroys the Group, the same happens
-  // after that callback has returned.
+  // If a handler destroys the Group, or if it has an `executor`, a member that still runs ends
+  // without handing its slots over, and no further handler is called. If `on_event` or
+  // `on_record_event` destroys the Group, the same happens after that callback has returned.
   ~Group();
 
   // Begins a new group, as `clusterkit-ctl ADDRESS bootstrap` does. Call it at one member, for a
@@ -135,15 +148,16 @@ class Group : public GroupHandle {
   // Replaces the configuration that all members share, and returns its new version. With
   // `if_version`, the call returns Aborted unless the configuration has that version. The call
   // blocks until the result is known. After a success it also waits up to one second for this
-  // member's `on_config`. Returns the errors of Node::SetConfig, and FailedPrecondition if the
-  // caller is a handler or the member has ended.
+  // member's `on_config`, unless that runs on an `executor`. Returns the errors of Node::SetConfig,
+  // and FailedPrecondition if the caller is a handler or the member has ended.
   absl::StatusOr<uint64_t> SetConfig(std::string value, std::optional<uint64_t> if_version = {});
 
   // Begins a graceful shutdown: the member releases its slots, gives up its vote, and leaves the
   // group. A second call makes the member end without waiting for those steps. Stop returns at
   // once, and may be called from a handler or a signal handler.
   void Stop();
-  // Blocks until the member has ended and all handler calls have returned. Returns the exit status
+  // Blocks until the member has ended and, without an `executor`, all handler calls have returned.
+  // Returns the exit status
   // for main(): 0 normally, or 1 if the node has halted after an error. In a handler, and in a
   // forked child, Wait returns 1 at once.
   int Wait();

@@ -173,6 +173,9 @@ struct ServerOptions {
   // For a stopped node of a cluster with one shard in each process: Server::Start saves its data in
   // this new folder for `clusterkit-ctl merge`, and starts no node. See docs/versioning.md.
   std::string export_to = {};
+  // Returns your own metrics in Prometheus's text format, which /metrics then shows after the
+  // library's. It is called on the threads of the HTTP port, also concurrently. May be null.
+  std::function<std::string()> metrics = nullptr;
 };
 
 inline ServerOptions ServerOptions::ForGroup() {

@@ -65,17 +65,19 @@ void MetricsPage::Single(std::string name, std::string_view help, NamedMetric::T
 }
 
 void MetricsPage::Add(const Metrics& metrics) {
-  for (const NamedMetric& metric : ListMetrics(metrics)) {
-    const bool counter = metric.type == NamedMetric::Type::kCounter;
-    Name(absl::StrCat("clusterkit_", Av(metric.name), counter ? "_total" : ""), metric.help,
-         metric.type);
-    Labels labels;
-    if (!metric.label.empty()) labels.emplace_back(metric.label, metric.label_value);
-    if (metric.histogram != nullptr) {
-      Times(labels, *metric.histogram);
-    } else {
-      Sample(labels, metric.value);
-    }
+  for (const NamedMetric& metric : ListMetrics(metrics)) Add(metric);
+}
+
+void MetricsPage::Add(const NamedMetric& metric) {
+  const bool counter = metric.type == NamedMetric::Type::kCounter;
+  Name(absl::StrCat("clusterkit_", Av(metric.name), counter ? "_total" : ""), metric.help,
+       metric.type);
+  Labels labels;
+  if (!metric.label.empty()) labels.emplace_back(metric.label, metric.label_value);
+  if (metric.histogram != nullptr) {
+    Times(labels, *metric.histogram);
+  } else {
+    Sample(labels, metric.value);
   }
 }
 

@@ -178,7 +178,8 @@ class Assessor {
     LookAtMachine(own, name);
     if (node.has_own() && !own.ready() && !findings_.HasProblem()) {
       findings_.Add(State::kDegraded, name + " is not ready",
-                    overview_.group() ? "wait until it has joined and has a lease"
+                    overview_.group() ? "wait until it has joined and has a lease, unless its "
+                                        "program has called SetReady(false)"
                                       : "wait until it has caught up");
     }
     if (overview_.group()) return;  // LookAtGroup has told the rest.

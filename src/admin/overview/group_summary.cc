@@ -22,6 +22,7 @@ GroupSummary::Member SummaryOfMember(const Overview::Node& node, const Overview:
     if (node.member().partitions() <= uint32_t{Partitions::kMax})
       member.partitions = static_cast<int>(node.member().partitions());
     member.yields = node.member().yields();
+    if (node.member().weight() != 0) member.weight = static_cast<int>(node.member().weight());
   }
   if (node.has_own()) member.weight = static_cast<int>(own.weight());
   member.leaves = own.leaving() || own.holding().stops();

@@ -96,6 +96,7 @@ void Merge(const Overview& theirs, Overview& overview) {
   for (Overview::Node& node : *overview.mutable_nodes()) {
     if (sender == nullptr || node.id() != sender->id()) continue;
     *node.mutable_own() = sender->own();
+    if (!sender->metadata().empty()) *node.mutable_metadata() = sender->metadata();
     if (sender->has_member()) *node.mutable_member() = sender->member();
   }
   std::map<std::string, const Overview::Shard*> led;
@@ -126,6 +127,13 @@ void Merge(const Overview& theirs, Overview& overview) {
 }
 
 std::string Printable(std::string_view text) { return PrintableText(text); }
+
+std::string MetadataText(const Overview::Node& node) {
+  std::string text;
+  for (const v1::OwnerDetails::Pair& pair : node.metadata())
+    absl::StrAppend(&text, text.empty() ? "" : " ", pair.key(), "=", pair.value());
+  return Printable(text);
+}
 
 std::string ShortId(std::string_view id) { return Printable(id.substr(0, 8)); }
 

@@ -73,6 +73,7 @@ void Merge(const Overview& theirs, Overview& overview);
 std::string Printable(std::string_view text);
 std::string ShortId(std::string_view id);
 std::string ClusterIdText(uint64_t id);                                 // 16 hex digits.
+std::string MetadataText(const Overview::Node& node);                   // "port=8000 release=2"
 std::string Counted(int64_t count, const char* one, const char* many);  // "1 copy", "2 copies"
 std::string RangesText(const SlotBounds& bounds);                       // "0-99,200"
 const char* Word(Overview::Node::Health health);

@@ -40,12 +40,20 @@ Json OtherClusterJson(const Overview::Own& own) {
           {"elder", other.elder()}};
 }
 
+Json MetadataJson(const Overview::Node& node) {
+  Json metadata = Json::object();
+  for (const v1::OwnerDetails::Pair& pair : node.metadata())
+    metadata[Printable(pair.key())] = Printable(pair.value());
+  return metadata;
+}
+
 Json NodeJson(const Overview::Node& node, const Roster& roster) {
   const Roster::Load load = roster.LoadOf(node.id());
   const Overview::Own& own = node.own();
   return {{"id", Printable(node.id())},
           {"address", roster.NameOf(node.id())},
           {"zone", TextOrNull(node.zone())},
+          {"metadata", MetadataJson(node)},
           {"health", Word(node.health())},
           {"slow_ms", IfKnown(node.slow_ms() > 0, node.slow_ms())},
           {"far", node.distant()},
@@ -102,6 +110,7 @@ Json MemberJson(const GroupSummary::Member& member, const Partitions& partitions
   return {{"id", Printable(node.id())},
           {"address", roster.NameOf(node.id())},
           {"zone", TextOrNull(node.zone())},
+          {"metadata", MetadataJson(node)},
           {"health", Word(node.health())},
           {"state", member.StateWord()},
           {"voter", node.voter()},

@@ -460,6 +460,7 @@ void ClientCore::Impl::Shutdown(Instant now) {
 
 void ClientCore::Impl::Retry(Calls::iterator entry, std::string reason, bool at_once, Instant now) {
   OpenCall& open = entry->second;
+  if (open.call.message && open.in_doubt) return Fail(entry, absl::StatusCode::kUnknown, reason);
   open.link.reset();
   open.renewed_at = Instant::InfinitePast();
   if (!open.in_doubt) open.since.reset();  // No shard has seen it, so it is as good as new.
@@ -486,7 +487,10 @@ void ClientCore::Impl::Finish(Calls::iterator entry, Result result) {
 void ClientCore::Impl::Fail(Calls::iterator entry, absl::StatusCode code, const std::string& why) {
   const OpenCall& open = entry->second;
   if (open.call.write && (open.in_doubt || open.link)) {
-    return Finish(entry, absl::UnknownError("the write may have been executed: " + why));
+    return Finish(entry,
+                  absl::UnknownError((open.call.message ? "the message may have been handled: "
+                                                        : "the write may have been executed: ") +
+                                     why));
   }
   Finish(entry, absl::Status(code, why));
 }
@@ -681,7 +685,7 @@ void ClientCore::Impl::Suspect(Calls::iterator entry, KnownNode& node, Instant n
     if (now >= table_at_ && !std::exchange(node.pinged, true)) FrameFor(node, 0, now).ping = true;
   }
   KnownNode* const next = NextNode(open, now);
-  if (next == nullptr || next == &node) return;
+  if (next == nullptr || next == &node || open.call.message) return;
   if (!next->ready()) return Dial(*next, now);
   open.in_doubt = open.call.write;
   Attempt(entry, *next, now);
@@ -726,7 +730,11 @@ void ClientCore::Impl::Attempt(Calls::iterator entry, KnownNode& node, Instant n
                 absl::StrCat("a request of ", bytes, " bytes, the limit is ",
                              hello.max_request_bytes, " (ServiceOptions::max_request_bytes)"));
   }
-  if (call.write && !open.since) {
+  if (call.message && lasting_id_ % 2 == 1) {  // The id of a group is even.
+    return Fail(entry, absl::StatusCode::kInvalidArgument,
+                "a service takes no messages: call Write or Read");
+  }
+  if (call.write && !call.message && !open.since) {
     const auto hint = hints_.find(call.slot);
     const bool hinted = hint != hints_.end() && now < hint->second.until;
     open.since = (hinted ? hint->second.clock_origin : node.clock_origin) + now.since_origin;

@@ -33,6 +33,22 @@ const char* Explain(Stall stall) {
   return "";
 }
 
+void AnswerMembers(const std::vector<const Report*>& heard, const MetadataStore& metadata,
+                   Proposal& proposal) {
+  const auto would_drop = [&](const Member& member) {
+    const Report* last = metadata.ReportOf(member.id.node);
+    return last != nullptr && last->owner != nullptr && !last->owner->keeps_named_values;
+  };
+  for (const Report* report : heard) {
+    const std::optional<ConfigRequest>& request = report->owner->named_value;
+    if (request && std::ranges::none_of(metadata.content().members, would_drop))
+      proposal.Configure(report->id.node, *request);
+  }
+  // Arrivals that have been seen do no harm, so they go only with another change.
+  if (!proposal.changed()) return;
+  for (const Report* report : heard) proposal.Confirm(*report);
+}
+
 }  // namespace
 
 void SlotAssigner::Advance(HeardFrom reached, Proposal& proposal) {
@@ -61,6 +77,7 @@ void SlotAssigner::Advance(HeardFrom reached, Proposal& proposal) {
       shard.revocation->slots.AddTo(being_released);
     }
   }
+  AnswerMembers(heard, metadata_, proposal);
   owners_.Tidy(content);
   health_.Tidy(content);
   for (const Fence& fence : content.fences) fence.slots.AddTo(being_released);

@@ -223,8 +223,16 @@ std::string ToText(const ArbiterValue& value) {
                                   " counter=", value.counter, " ceiling=", value.ceiling,
                                   " term_ms=", absl::ToInt64Milliseconds(value.term));
   if (value.config == nullptr) return text;
-  return absl::StrCat(text, " config_version=", value.config->version,
-                      " config=", absl::WebSafeBase64Escape(value.config->value.bytes));
+  const GroupConfig& config = *value.config;
+  absl::StrAppend(&text, " config_version=", config.version,
+                  " config=", absl::WebSafeBase64Escape(config.value.bytes));
+  if (config.value_version) absl::StrAppend(&text, " value_version=", *config.value_version);
+  for (const NamedValue& one : config.named) {
+    absl::StrAppend(&text, &one == config.named.data() ? " named=" : ",",
+                    absl::WebSafeBase64Escape(one.name), ":",
+                    absl::WebSafeBase64Escape(one.value.bytes));
+  }
+  return text;
 }
 
 std::optional<ArbiterValue> ParseArbiterValue(std::string_view text) {
@@ -255,8 +263,19 @@ std::optional<ArbiterValue> ParseArbiterValue(std::string_view text) {
   if (!fields.contains("config_version")) return value;
   GroupConfig config;
   if (!number("config_version", kGreatestToldToken, config.version) ||
-      !bytes("config", config.value.bytes) || config.value.bytes.size() > kMaxConfigBytes)
+      !bytes("config", config.value.bytes))
     return std::nullopt;
+  if (fields.contains("value_version") &&
+      !number("value_version", config.version, config.value_version.emplace()))
+    return std::nullopt;
+  for (const absl::string_view both : absl::StrSplit(fields["named"], ',', absl::SkipEmpty())) {
+    const std::pair<absl::string_view, absl::string_view> halves = absl::StrSplit(both, ':');
+    NamedValue& one = config.named.emplace_back();
+    if (!absl::WebSafeBase64Unescape(halves.first, &one.name) ||
+        !absl::WebSafeBase64Unescape(halves.second, &one.value.bytes))
+      return std::nullopt;
+  }
+  if (!config.IsSound()) return std::nullopt;
   value.config = std::make_shared<GroupConfig>(std::move(config));
   return value;
 }

@@ -27,13 +27,12 @@ CarryOver Combine(const std::optional<CarryOver>& first, const CarryOver& second
 
 std::shared_ptr<const GroupConfig> CarriedOver(const std::shared_ptr<const GroupConfig>& config) {
   if (config == nullptr) return nullptr;
-  return std::make_shared<GroupConfig>(GroupConfig{config->version + kEpochGap, config->value});
+  return config->Renumbered(config->version + kEpochGap);
 }
 
 bool Supersedes(const Content& group, const std::shared_ptr<const GroupConfig>& config) {
   if (config == nullptr || group.config == nullptr) return config == nullptr;
-  return group.config->version > config->version ||
-         (group.config->version == config->version && group.config->value == config->value);
+  return group.config->version > config->version || *group.config == *config;
 }
 
 bool HasInherited(const Content& group, uint64_t cluster, const CarryOver& carry_over) {

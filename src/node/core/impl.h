@@ -84,6 +84,7 @@ class NodeCore::Impl final : public NodeCore, private metadata::SeedPort {
   void OnLinkUp(LinkId id, Instant now) override;
   void OnLinkDown(LinkId id, LinkDownCause cause, Instant now) override;
   void OnStranger(const std::string& peer_host, const absl::Status& why, Instant now) override;
+  bool Detach(LinkId id) override { return connections_.Detach(id); }
   void OnBadFrame(LinkId id, const absl::Status& error, Instant now) override;
   absl::Status Meet(const Endpoint& bus, Instant now) override;
   absl::Status AddSlots(const SlotSet& slots, Instant now) override;

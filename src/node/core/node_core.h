@@ -65,6 +65,9 @@ class NodeCore {
   // Bytes arrived that are no frame, or, with PermissionDenied, the peer is not trusted. Closes the
   // link and reports the peer.
   virtual void OnBadFrame(LinkId link, const absl::Status& error, Instant now) = 0;
+  // Forgets an accepted link on which nothing was heard yet, and leaves it open. Returns false if
+  // the link is of another kind, or has been refused.
+  virtual bool Detach(LinkId link) = 0;
   // Somebody who is not trusted was refused before there was a link. Reports him.
   virtual void OnStranger(const std::string& peer_host, const absl::Status& why, Instant now) = 0;
   // Save `number` and all before it are durable.

@@ -18,7 +18,6 @@
 #include "base/status_macros.h"
 #include "base/wildcard.h"
 #include "clusterkit/group_worker.h"
-#include "clusterkit/placement.h"
 #include "group/group_member.h"
 #include "group/member_access.h"
 #include "node/core/node_core.h"
@@ -158,10 +157,7 @@ class Node::Impl final : public Transport::Handler, public Pump::Source {
           "call JoinGroup once, on a node with Options::ForGroup() whose Dialect and StateStore "
           "carry a record");
     }
-    if (ownership.weight < 1 || ownership.weight > placement::kMaxWeight) {
-      return absl::InvalidArgumentError(absl::StrCat("weight is ", ownership.weight, ": 1 to ",
-                                                     placement::kMaxWeight, " are allowed"));
-    }
+    CLUSTERKIT_RETURN_IF_ERROR(CheckWeight(ownership.weight));
     static_assert(Ownership::kMaxPartitions == Partitions::kMax);
     if (ownership.partitions < 0 || ownership.partitions > Partitions::kMax) {
       return absl::InvalidArgumentError(absl::StrCat(
@@ -175,7 +171,10 @@ class Node::Impl final : public Transport::Handler, public Pump::Source {
         CheckedSeeds({ownership.seeds, ownership.expect, /*copies=*/1, ownership.look_up,
                       /*keeps_data=*/false, ownership.bootstrap}));
     GroupMember::Ports ports{
-        node, *deps_.loop,
+        node,
+        *deps_.loop,
+        *deps_.transport,
+        core_->options(),
         [this](auto report) { core_->ReportOwner(std::move(report), deps_.loop->Now()); },
         [this](const JobDetails& details) { return core_->Announce(details, deps_.loop->Now()); },
         [this](std::string text) { pump_->Warn(std::move(text)); },
@@ -187,7 +186,7 @@ class Node::Impl final : public Transport::Handler, public Pump::Source {
     GroupWorker* const worker = ownership.worker;
     auto member = std::make_unique<GroupMember>(std::move(ownership), seeds, ports, *state_);
     CLUSTERKIT_RETURN_IF_ERROR(member->Start());
-    if (worker != nullptr) worker->group() = group_;
+    if (worker != nullptr) MemberAccess::Attach(group_, worker);
     member_ = std::move(member);
     pump_->RunSoon();
     return absl::OkStatus();
@@ -262,10 +261,12 @@ class Node::Impl final : public Transport::Handler, public Pump::Source {
     });
   }
   void OnLinkUp(LinkId link) override {
+    if (IsMembers(link)) return member_->links().OnLinkUp(link);
     TellSocket(link);
     Report([&](NodeCore& core, Instant now) { core.OnLinkUp(link, now); });
   }
   void OnLinkDown(LinkId link, LinkDownCause cause, const absl::Status& detail) override {
+    if (IsMembers(link)) return HangUpMembers(link);
     deps_.dialect->OnClosed(link);
     Report([&](NodeCore& core, Instant now) {
       if (cause == LinkDownCause::kUntrusted) {
@@ -279,6 +280,14 @@ class Node::Impl final : public Transport::Handler, public Pump::Source {
     Report([&](NodeCore& core, Instant now) { core.OnStranger(peer_host, why, now); });
   }
   void OnFrame(LinkId link, std::string_view bytes) override {
+    if (IsMembers(link)) {
+      member_->links().OnFrame(link, bytes, deps_.loop->Now());
+      return pump_->Run();
+    }
+    if (member_ != nullptr && MemberLinks::IsGreeting(bytes) && core_->Detach(link)) {
+      member_->links().Adopt(link, bytes, deps_.loop->Now());
+      return pump_->Run();
+    }
     const absl::Status status = deps_.dialect->Hear(link, bytes, deps_.loop->Now(), heard_);
     if (!heard_.empty()) {
       received_[static_cast<size_t>(KindOf(heard_.back()))].bytes += bytes.size();
@@ -291,6 +300,7 @@ class Node::Impl final : public Transport::Handler, public Pump::Source {
   }
   void OnBadFrame(LinkId link, const absl::Status& error) override {
     ++refused_[FrameRefusal::kFraming];
+    if (IsMembers(link)) return HangUpMembers(link);
     Report([&](NodeCore& core, Instant now) { core.OnBadFrame(link, error, now); });
   }
 
@@ -319,6 +329,13 @@ class Node::Impl final : public Transport::Handler, public Pump::Source {
   void OnStopped() override { core_->EndAuthority(); }
 
  private:
+  // A member of a group has links of its own beside those of the core.
+  bool IsMembers(LinkId link) const { return member_ != nullptr && member_->links().Has(link); }
+  void HangUpMembers(LinkId link) {
+    member_->links().HangUp(link);
+    pump_->Run();
+  }
+
   // The loop runs, so the host has had its chance. Replicas must not copy what may be nothing.
   void DoubtUnreportedData(Instant now) {
     if (!std::exchange(data_reported_, true) && began_as_owner_)
@@ -328,6 +345,7 @@ class Node::Impl final : public Transport::Handler, public Pump::Source {
   // Who is not on this machine has to prove who it is, unless the bus is open.
   void CloseToOthers(NodeCore& core, Instant now) {
     for (const LinkId link : std::exchange(from_elsewhere_, {})) {
+      if (IsMembers(link)) member_->links().HangUp(link);
       core.OnBadFrame(link, absl::PermissionDeniedError(kClosedBus), now);
     }
   }
@@ -336,6 +354,9 @@ class Node::Impl final : public Transport::Handler, public Pump::Source {
     core_->ForEachLink([&](LinkId link) {
       if (from_elsewhere_.contains(link)) open.insert(link);
     });
+    for (const LinkId link : from_elsewhere_) {
+      if (IsMembers(link)) open.insert(link);
+    }
     from_elsewhere_ = std::move(open);
   }
 

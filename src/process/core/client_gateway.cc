@@ -11,6 +11,7 @@
 #include "clusterkit/client_core.h"
 #include "clusterkit/cluster_view.h"
 #include "clusterkit/service/service.h"
+#include "group/member_access.h"
 #include "metadata/hosting.h"
 #include "service/requests/request.h"
 
@@ -174,6 +175,8 @@ void ClientGateway::OnRequests(LinkId link, client::Requests requests) {
       Add(link, peer, *std::move(refusal));
     } else if (request.owner) {
       Add(link, peer, NameOwner(request));
+    } else if (service_ == nullptr) {
+      PassMessage(link, peer, request);
     } else if (request.until_not) {
       Wait(link, peer, request, now);
     } else {
@@ -224,8 +227,9 @@ std::optional<client::Answer> ClientGateway::Refusal(LinkId link, Peer& peer,
   const auto refuse = [&](AnswerKind kind, const auto&... why) {
     return client::Answer{request.number, kind, absl::StrCat(why...)};
   };
-  if (service_ == nullptr && !request.owner)
-    return refuse(AnswerKind::kInvalid, "a group holds no data: ask for the owner, and call that");
+  if (service_ == nullptr && !request.owner && (!request.write || request.since))
+    return refuse(AnswerKind::kInvalid,
+                  "a group holds no data: send it a message, or ask for the owner and call that");
   if (BytesOfRequest(request) > limits_.max_request_bytes) {
     return refuse(AnswerKind::kInvalid, "a request of ", BytesOfRequest(request),
                   " bytes, the limit is ", limits_.max_request_bytes,
@@ -265,10 +269,45 @@ client::Answer ClientGateway::NameOwner(const client::Request& request) const {
     return {request.number, AnswerKind::kDone,
             client::FormatOwner({self.client, self.id, *token, self.details.metadata})};
   }
-  const NodeView* owner = view->OwnerOf(slot);
-  if (owner == nullptr || owner == &self || owner->health == Health::kFail)
+  return Redirect(request, *view);
+}
+
+client::Answer ClientGateway::Redirect(const client::Request& request, const ClusterView& view) {
+  const NodeView* owner = view.OwnerOf(request.slot);
+  if (owner == nullptr || owner == &view.self() || owner->health == Health::kFail)
     return {request.number, AnswerKind::kRefused, "the slot has no owner at present"};
   return {request.number, AnswerKind::kElsewhere, "", owner->client};
+}
+
+void ClientGateway::PassMessage(LinkId link, Peer& peer, client::Request& request) {
+  const std::shared_ptr<const ClusterView> view = node_.view();
+  if (view->OwnerOf(request.slot) != &view->self() || ports_.now() >= view->grant_lease()->until())
+    return Add(link, peer, Redirect(request, *view));
+  const uint64_t number = request.number;
+  const size_t bytes = request.data.size();
+  const auto done = [this, link, number, bytes](absl::StatusOr<std::string> reply) {
+    Outcome outcome;
+    outcome.kind = absl::IsUnknown(reply.status()) ? Outcome::Kind::kUnknown
+                   : reply.ok()                    ? Outcome::Kind::kDone
+                                                   : Outcome::Kind::kRefused;
+    const bool handled =
+        !absl::IsDeadlineExceeded(reply.status()) && !absl::IsCancelled(reply.status());
+    if (outcome.kind == Outcome::Kind::kRefused && handled) outcome.error = reply.status().code();
+    outcome.text = reply.ok() ? *std::move(reply) : std::string(reply.status().message());
+    OnReceipt(link, number, Call::kWrite, bytes, {std::move(outcome)});
+  };
+  const absl::Status sent =
+      MemberAccess::SendForClient(node_.group(), request.slot, std::move(request.data), done,
+                                  std::clamp(request.timeout.value_or(client::kLongestWait),
+                                             absl::Milliseconds(1), client::kLongestWait));
+  if (!sent.ok()) {
+    const AnswerKind kind =
+        absl::IsInvalidArgument(sent) ? AnswerKind::kInvalid : AnswerKind::kRefused;
+    return Add(link, peer, {number, kind, std::string(sent.message())});
+  }
+  peer.open->Open(number);
+  ++peer.open_requests;
+  CountOpen(link, peer, peer.open_bytes + bytes);
 }
 
 ClientRequest ClientGateway::Open(Peer& peer, client::Request& request, Instant now) {

@@ -1,6 +1,6 @@
 // The node's end of the protocol that clusterkit::Client speaks, without sockets or encoding: it
-// hands requests to a Service, and gathers the answers into frames. In a group it only names the
-// owners of keys.
+// hands requests to a Service, and gathers the answers into frames. In a group it names the owners
+// of keys, and passes messages to the member.
 
 #ifndef CLUSTERKIT_PROCESS_CORE_CLIENT_GATEWAY_H_
 #define CLUSTERKIT_PROCESS_CORE_CLIENT_GATEWAY_H_
@@ -59,7 +59,7 @@ class ClientGateway {
 
   // The service and its node are used only within calls to this, and in what it posts. This must
   // outlive the service, whose waiting requests point here. Without a service the gateway names the
-  // owners of a group, and refuses all else.
+  // owners of a group, passes messages on, and refuses all else.
   ClientGateway(DataService* service, Node* node, const Limits& limits, Ports ports);
   ClientGateway(const ClientGateway&) = delete;
   ClientGateway& operator=(const ClientGateway&) = delete;
@@ -97,6 +97,8 @@ class ClientGateway {
   std::optional<client::Answer> Refusal(LinkId link, Peer& peer, const client::Request& request,
                                         Instant now);
   client::Answer NameOwner(const client::Request& request) const;
+  static client::Answer Redirect(const client::Request& request, const ClusterView& view);
+  void PassMessage(LinkId link, Peer& peer, client::Request& request);
   absl::Time Time() const { return service_ != nullptr ? service_->time() : absl::UnixEpoch(); }
   // Opens the request's number. The result has no callback yet.
   static ClientRequest Open(Peer& peer, client::Request& request, Instant now);

@@ -7,6 +7,7 @@
 #include <vector>
 
 #include "base/status_macros.h"
+#include "group/member_access.h"
 #include "group/token_table.h"
 #include "metadata/hosting.h"
 #include "node/runtime/internals.h"
@@ -39,6 +40,7 @@ void PutMember(const NodeView& node, const metadata::Content* content,
   member.set_heard(node.linked);
   member.set_partitions(static_cast<uint32_t>(node.job.partitions));
   member.set_yields(node.job.yields);
+  member.set_weight(static_cast<uint32_t>(node.job.weight));
   const metadata::ShardDescriptor* shard = content != nullptr ? content->ShardOf(node.id) : nullptr;
   member.set_joins(shard == nullptr);
   if (shard == nullptr || shard->slots.Empty()) return;
@@ -61,7 +63,7 @@ void PutHolding(const TokenTable& tokens, Instant now, const SlotSet& leaving,
 
 void PutGroupState(const metadata::Content& content, admin::Overview::GroupState& state) {
   if (content.config != nullptr) {
-    state.set_config_version(content.config->version);
+    state.set_config_version(content.config->VersionOfValue());
     state.set_config_bytes(static_cast<uint32_t>(content.config->value.bytes.size()));
   }
   for (const metadata::Fence& fence : content.fences) {
@@ -101,8 +103,9 @@ Service::Status StatusOfGroup(const Node& node, const Ownership& ownership, Inst
   if (ownership.keeps_up && !ownership.keeps_up())
     status.health = absl::DeadlineExceededError("its handlers do not keep up with their calls");
   status.ready = view->record() != nullptr && view->record()->member &&
-                 now < view->grant_lease()->until() && (own.empty() || status.leads) &&
-                 status.health.ok();
+                 now < view->grant_lease()->until() &&
+                 (own.empty() || status.leads || MemberAccess::AwaitsState(node.group())) &&
+                 status.health.ok() && MemberAccess::IsReady(node.group());
   return status;
 }
 
@@ -120,6 +123,7 @@ void PutGroup(const Node& node, Instant now, admin::Overview& overview) {
     entry.mutable_member()->set_yields(yields);
     admin::Overview::Own& own = *entry.mutable_own();
     own.set_yields(yields);
+    own.set_weight(entry.member().weight());
     own.mutable_holding()->set_stops(hosting != nullptr && hosting->departure);
     PutHolding(*NodeInternals::Tokens(node), now, SlotsToRelease(node, *view),
                *own.mutable_holding());

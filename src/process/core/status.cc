@@ -33,6 +33,19 @@ void PutNode(const NodeStatus& status, const ClusterView& view, Overview::Node& 
       WholeMs(status.pong_age.value_or(status.ping_age.value_or(absl::ZeroDuration()))));
 }
 
+// Returns the bytes that it has added.
+size_t PutMetadata(const NodeDetails& details, Overview::Node& node) {
+  size_t bytes = 0;
+  for (const auto& [key, value] : details.metadata) {
+    if (key == NodeDetails::kZone || key == Service::kCopiesPort) continue;
+    v1::OwnerDetails::Pair& pair = *node.add_metadata();
+    pair.set_key(key);
+    pair.set_value(value);
+    bytes += key.size() + value.size();
+  }
+  return bytes;
+}
+
 void PutCopy(const placement::Copy& placed, const ServiceReport::Shard& shard,
              Overview::Copy& copy) {
   using State = placement::Copy::State;
@@ -164,10 +177,14 @@ Overview OverviewOf(Node& node, const Service::Status& status, const ServiceRepo
   overview.set_node_timeout_ms(WholeMs(node.options().node_timeout));
   overview.set_min_copies(static_cast<uint32_t>(node.options().min_copies));
   int voters_online = 0;
+  constexpr size_t kMostMetadataBytes = size_t{256} << 10;  // The overview must fit into a frame.
+  size_t metadata_bytes = 0;
   for (const NodeStatus& known : node.Status().nodes) {
     if (known.handshake) continue;
     Overview::Node& entry = *overview.add_nodes();
     PutNode(known, *view, entry);
+    if (known.self || metadata_bytes < kMostMetadataBytes)
+      metadata_bytes += PutMetadata(known.view.details, entry);
     if (const auto slow = report.slow_nodes.find(known.view.id); slow != report.slow_nodes.end())
       entry.set_slow_ms(std::max<uint64_t>(WholeMs(slow->second), 1));
     entry.set_distant(std::ranges::contains(report.far_nodes, known.view.id));

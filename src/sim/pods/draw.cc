@@ -415,6 +415,14 @@ FaultScript PodDrawing::Script() {
   Set("jitter", OneOf({"0s", "100us", "1ms", "3ms"}));
   if (user_ == nullptr && rng_.Chance(500)) Set("metadata", "on");
   if (user_ == nullptr && rng_.Chance(500)) Set("zones", OneOf({"2", "3", "3"}));
+  // Pods with state take their own guards, and release at once.
+  if (user_ == nullptr && seed_ % 3 == 2 && !keys_.contains("guards") &&
+      !keys_.contains("gained")) {
+    Set("state", "on");
+    for (FaultScript::Step& step : steps_) {
+      if (step.line.starts_with("pause ") && rng_.Chance(400)) step.line.replace(0, 5, "hang");
+    }
+  }
   const auto name_of = [](std::string* out, const Kind* kind) { *out += kind->name; };
   return {absl::StrCat("pods seed=", seed_, " replicas=", replicas,
                        " arbiter=", arbiter_ ? "on " : "off ",

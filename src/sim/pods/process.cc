@@ -6,6 +6,7 @@
 #include <vector>
 
 #include "absl/strings/str_cat.h"
+#include "group/member_access.h"
 #include "process/core/settings.h"
 
 namespace clusterkit::sim {
@@ -54,7 +55,9 @@ ProcessCore::Ports PodProcess::Ports(std::function<void()> on_exit) {
 }
 
 void PodProcess::Start() {
-  if (pod_.worker != nullptr) pod_.worker->group() = pod_.Member();
+  MemberAccess::Attach(pod_.Member(), pod_.worker);
+  if (world_.setup().state)
+    MemberAccess::Attach(pod_.Member(), pod_.worker, std::bind_front(&PodProcess::Execute, this));
   Service::Seeds seeds = SeedsOf(options_);
   seeds.look_up = std::bind_front(&PodProcess::LookUp, this);
   const absl::Status status = core_.Start(*pod_.machine->node(), std::move(seeds));
@@ -68,6 +71,22 @@ void PodProcess::LookUp(const Endpoint& seed, const Service::Seeds::Found& found
     for (std::string& address : world_.LookUp(pod_))
       buses.push_back({std::move(address), seed.port});
     found(std::move(buses));
+  });
+}
+
+void PodProcess::Execute(absl::AnyInvocable<void()> task) {
+  tasks_.push_back(std::move(task));
+  if (tasks_.size() == 1) RunTaskLater();
+}
+
+void PodProcess::RunTaskLater() {
+  Rng& rng = world_.rng();
+  pod_.machine->After(rng.Between({}, absl::Milliseconds(rng.Chance(50) ? 100 : 2)), [this] {
+    if (world_.now() >= pod_.hung_until) {
+      tasks_.front()();
+      tasks_.pop_front();
+    }
+    if (!tasks_.empty()) RunTaskLater();
   });
 }
 

@@ -3,6 +3,7 @@
 #ifndef CLUSTERKIT_SRC_SIM_PODS_PROCESS_H_
 #define CLUSTERKIT_SRC_SIM_PODS_PROCESS_H_
 
+#include <deque>
 #include <functional>
 #include <string_view>
 
@@ -39,11 +40,15 @@ class PodProcess final : public Observer {
   ProcessCore::Ports Ports(std::function<void()> on_exit);
   void LookUp(const Endpoint& seed, const Service::Seeds::Found& found);
   void Tick();
+  // The executor of PodSetup::state, which runs its tasks late and in their order.
+  void Execute(absl::AnyInvocable<void()> task);
+  void RunTaskLater();
 
   PodWorld& world_;
   Pod& pod_;
   ServerOptions options_;
   const Ownership ownership_;
+  std::deque<absl::AnyInvocable<void()>> tasks_;
   UnusedPort port_;
   GroupJob job_;
   ProcessCore core_;

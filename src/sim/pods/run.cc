@@ -188,6 +188,13 @@ void PodRun::Strike(Application& app, const Command& step, Pod& pod) {
     world_.Trace(pod.name, "yields");
     app.guards.OnYield(pod);
     pod.Member().YieldSlots();
+  } else if (step.name() == "hang" && setup_.state) {
+    world_.Trace(pod.name, "has an executor that hangs");
+    if (pod.hung_until <= world_.now()) pod.hung_since = world_.now();
+    pod.hung_until = std::max(pod.hung_until, world_.now() + time);
+    world_.Trouble(pod, time);
+  } else if (step.name() == "hang") {
+    result_.left_out.emplace_back("hang: only pods with state=on have an executor");
   } else if (step.name() == "hold" && pod.worker == nullptr) {
     app.guards.HoldEnds(pod, time);
   } else if (step.name() == "hold") {
@@ -290,6 +297,7 @@ const std::vector<std::string>& PodRules() {
                                                                 "guards-are-awaited",
                                                                 "guards-have-tokens",
                                                                 "members-run",
+                                                                "messages-count-once",
                                                                 "moves-go-on",
                                                                 "one-clock-is-outvoted",
                                                                 "one-owner",
@@ -297,6 +305,8 @@ const std::vector<std::string>& PodRules() {
                                                                 "release-first",
                                                                 "script",
                                                                 "slots-are-owned",
+                                                                "state-is-current",
+                                                                "state-is-kept",
                                                                 "tokens-grow"};
   return *rules;
 }

@@ -17,7 +17,7 @@ constexpr char kPodKeys[] =
     "seed=NUMBER replicas=COUNT expect=COUNT arbiter=SWITCH named=SWITCH alike=SWITCH reuse=SWITCH"
     " proxied=COUNT name-lag=TIME start=TIME gained=TIME release=TIME wall=OFFSET latency=TIME"
     " jitter=TIME drift=COUNT partitions=COUNT guards=TIME metadata=SWITCH zones=COUNT"
-    " faults=TEXT bootstrap=automatic|manual";
+    " state=SWITCH faults=TEXT bootstrap=automatic|manual";
 constexpr char kWho[] = "all|all-but-one|any|controller|newest|oldest|voter count=COUNT";
 // A run lasts until its faults are over.
 constexpr absl::Duration kLongestPodTime = absl::Hours(1);
@@ -35,6 +35,7 @@ const std::map<std::string, std::string>& PodForms() {
       {"flags", "partitions=COUNT"},
       {"foreign-value", "for=TIME"},
       {"freeze-request", "for=TIME"},
+      {"hang", "WHO for=TIME"},
       {"hold", "WHO for=TIME"},
       {"late-routes", "for=TIME"},
       {"load", "hot=COUNT"},
@@ -105,6 +106,7 @@ absl::StatusOr<PodSetup> ReadPodSetup(const std::string& line, PodSetup setup) {
   flag("named", setup.named);
   flag("alike", setup.alike);
   flag("reuse", setup.reuse);
+  flag("state", setup.state);
   time("name-lag", setup.name_lag);
   time("start", setup.start);
   time("gained", setup.gained);

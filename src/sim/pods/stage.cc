@@ -54,6 +54,7 @@ Application::Application(PodWorld& world, int app, GroupChecker& groups)
       guards(world, app, owners, row),
       rosters(world, owners),
       configs(world, app),
+      states(world, app, groups, owners),
       stops(world, app, owners, shares),
       orchestrator(world, app,
                    {std::bind_front(&ShareChecker::IsReady, &shares), [this](const Pod& pod) {
@@ -66,7 +67,8 @@ PodStage::PodStage(PodSetup setup, bool trace, WorkerFactory workers)
   world_.make_process = std::bind_front(&PodStage::MakeProcess, this);
 }
 
-GroupWorker* PodStage::MakeWorker(const Pod& pod) {
+GroupWorker* PodStage::MakeWorker(Pod& pod) {
+  if (setup_.state) return workers_.emplace_back(apps_[pod.app].states.MakeWorker(pod)).get();
   if (!make_worker_ || pod.app != 0) return nullptr;
   const absl::Status made = Guarded([this] {
     return workers_.emplace_back(make_worker_()) != nullptr ? absl::OkStatus()
@@ -82,15 +84,20 @@ std::unique_ptr<PodProcess> PodStage::MakeProcess(Pod& pod) {
   pod.worker = MakeWorker(pod);
   pod.partitions = app.shares.partitions();
   pod.frozen = false;
+  pod.hung_until = Instant::InfinitePast();
   app.owners.OnStart(pod);
   app.guards.OnStart(pod);
   app.rosters.OnMembers(pod, {});
   Ownership ownership = WatchedHandlers(app, pod, pod.worker);
   ownership.grants.release_timeout = setup_.release_timeout;
   ownership.partitions = pod.partitions;
+  ownership.keeps_up = [this, &pod] {
+    return world_.now() >= pod.hung_until || world_.now() - pod.hung_since < absl::Seconds(5);
+  };
   if (setup_.arbiter) app.row.Connect(pod, ownership);
   return std::make_unique<PodProcess>(world_, pod, std::move(ownership), [&app, &pod] {
     app.owners.OnExit(pod);
+    app.states.OnExit(pod);
     app.orchestrator.OnExit(pod);
   });
 }
@@ -135,6 +142,7 @@ void PodStage::Probe() {
     app.owners.Probe();
     app.shares.Probe();
     app.guards.Probe();
+    if (setup_.state) app.states.Probe();
     app.stops.Probe(CalmSince(app));
   }
   result_.nodes = std::max(result_.nodes, world_.Living(0).size() + world_.Living(1).size());

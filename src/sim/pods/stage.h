@@ -17,6 +17,7 @@
 #include "sim/pods/orchestrator.h"
 #include "sim/pods/roster_checker.h"
 #include "sim/pods/share_checker.h"
+#include "sim/pods/state_checker.h"
 
 namespace clusterkit::sim {
 
@@ -31,6 +32,7 @@ struct Application {
   GuardChecker guards;
   RosterChecker rosters;
   ConfigChecker configs;
+  StateChecker states;
   LivenessChecker stops;
   Orchestrator orchestrator;
 };
@@ -63,7 +65,7 @@ class PodStage {
 
  private:
   std::unique_ptr<PodProcess> MakeProcess(Pod& pod);
-  GroupWorker* MakeWorker(const Pod& pod);
+  GroupWorker* MakeWorker(Pod& pod);
   void OrderBootstrap(const Application& app);
   void Probe();
 

@@ -34,6 +34,7 @@ RunResult RunWorkers(const FaultScript& script, bool trace, const GroupOptions& 
   absl::StatusOr<PodSetup> setup = SetupOfWorkers(options);
   if (setup.ok()) setup = CheckPodScript(script, *setup);
   if (!setup.ok()) return RefusedPodRun(setup.status().message());
+  if (setup->state) return RefusedPodRun("state=on replaces your workers: leave it out");
   CampaignRun run{*std::move(setup), script.steps, trace};
   const absl::Status verdict = Guarded([&] { return test(run); });
   if (!run.result && verdict.ok())

@@ -61,6 +61,8 @@ struct Pod {
   Instant side_until = Instant::InfinitePast();
   // Connections to the pod, and from it, are refused until these times.
   Instant no_way_in_until = Instant::InfinitePast(), no_way_out_until = Instant::InfinitePast();
+  // The executor of its program stands still in this time.
+  Instant hung_since = Instant::InfinitePast(), hung_until = Instant::InfinitePast();
   bool overruled = false;  // An operator has had it bootstrap without the pods that are cut off.
 };
 

@@ -13,26 +13,26 @@ function tokenOf(member) {
 function drawMembers(cluster, piece, colourOf) {
   const {members} = cluster.group, controller = cluster.record && cluster.record.controller;
   byId('nodes-note').textContent = members.length === 1 ? '' :
-      'Only a member itself knows its weight and its exact token. clusterkit-ctl status asks each.';
+      'Only a member itself knows its exact token. clusterkit-ctl status asks each.';
   const zoned = members.some(member => member.zone);
+  const pairsOf = member => Object.entries(member.metadata).map(pair => pair.join('=')).join(' ');
+  const described = members.some(pairsOf);
   fill(
       'nodes',
       headRow(['member'], ['state'], [`${piece}s`, 1], ['weight', 1], ['token'], ['vote'],
-              ...zoned ? [['zone']] : []),
+              ...zoned ? [['zone']] : [], ...described ? [['metadata']] : []),
       members.map(member => make(
           'tr', {class: member.health === 'failed' ? 'gone' : '', 'data-node': member.id},
           make('td', {title: member.id}, swatch(colourOf(member)),
                make('span', {class: 'name'}, member.address),
                member.id === cluster.self ? make('span', {class: 'pill info me'}, 'this one') : null),
           make('td', {class: 'state'}, make('span', {class: `pill ${TONES[member.state]}`}, member.state)),
-          figure([
-            count(sizeOf(shareOf(member))),
-            member.slot_count && !member.slots_served ? make('span', {class: 'soft'}, ' not served') : ''
-          ]),
+          figure(count(member.slots_served ? sizeOf(shareOf(member)) : 0)),
           member.weight === null ? make('td', {class: 'end soft'}, '?') : figure(count(member.weight)),
           tokenOf(member),
           make('td', {class: 'soft'}, member.id === controller ? 'controller' : member.voter ? 'voter' : ''),
-          zoned ? make('td', {class: 'clip', title: member.zone || ''}, member.zone || '–') : null)));
+          zoned ? make('td', {class: 'clip', title: member.zone || ''}, member.zone || '–') : null,
+          described ? make('td', {class: 'clip', title: pairsOf(member)}, pairsOf(member) || '–') : null)));
 }
 function drawGroupFacts(status, self) {
   const {server, service, cluster} = status, {group} = service;
