@@ -79,6 +79,7 @@ TEST_CASE("A shorter timeout leaves quick detection on, in a service and in a gr
 TEST_CASE("A timeout counts also if it equals a default") {
   Group::Options member;
   CHECK(ForGroup(member.server).node.node_timeout == absl::Milliseconds(2500));
+  CHECK(ForGroup(member.server).node.max_frame_bytes == Options::ForGroup().max_frame_bytes);
   member.server.node.node_timeout = absl::Seconds(15);
   CHECK(ForGroup(member.server).node.node_timeout == absl::Seconds(15));
   CHECK(NodeOptionsOf(*FromWords({"10.0.0.1:7001"})).quick_detection ==

@@ -19,6 +19,8 @@ ServerOptions ForGroup(ServerOptions options) {
   node.group = node.use_record = true;
   node.safe_writes = node.require_full_coverage = node.allow_replica_migration = false;
   node.voting = Options::ForGroup().voting;
+  if (node.max_frame_bytes == Options().max_frame_bytes)
+    node.max_frame_bytes = Options::ForGroup().max_frame_bytes;
   options.serve_clients = true;
   return options;
 }
