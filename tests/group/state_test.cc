@@ -156,6 +156,28 @@ TEST_CASE("a member keeps its state through a stall of the others") {
   CHECK(owner->GainOf("key").previous_token == token);
 }
 
+TEST_CASE("a worker that hangs loses its slots, and never serves its old state again") {
+  Notebook f;
+  Notes* const owner = f.group.OwnerOf("key");
+  REQUIRE(f.Text("key", "a") == "a");
+  REQUIRE(f.group.Hang(owner).ok());
+  REQUIRE(f.group.Advance(Seconds(1)).ok());
+  CHECK(f.group.OwnerOf("key") == owner);
+  CHECK_THAT(f.Text("key", "b"), Contains("UNKNOWN"));
+  REQUIRE(f.group.Settle() == absl::OkStatus());
+  REQUIRE(f.group.OwnerOf("key") != owner);
+  CHECK(owner->texts[SlotForKey("key")] == "a");
+  CHECK(f.Text("key", "c") == "c");
+
+  REQUIRE(f.group.Resume(owner).ok());
+  for (Notes* worker : f.group.workers()) {
+    if (worker != owner) worker->group().YieldSlots();
+  }
+  REQUIRE(f.group.Advance(Seconds(30)).ok());
+  REQUIRE(f.group.OwnerOf("key") == owner);
+  CHECK(f.Text("key") == "c");
+}
+
 TEST_CASE("a handler may send to another slot of the same move") {
   Notebook f;
   Notes* const owner = f.group.OwnerOf("key");

@@ -69,8 +69,8 @@ class GroupSimulation {
   // --- These let time pass ---------------------------------------------------------------------
   absl::Status Advance(absl::Duration time);  // Runs the group for `time`, from zero to 24 hours.
   // Runs the group until it is stable. Stable means that the orchestrator has nothing left to do,
-  // and that the workers which are neither frozen nor cut off share all slots, know each other, and
-  // have moved no slot for five seconds.
+  // and that the workers which are not frozen, cut off or hung share all slots, know each other,
+  // and have moved no slot for five seconds.
   //
   // Returns DeadlineExceeded if the group is not stable after three minutes plus `release_timeout`.
   // The message says what is missing, for example that most voters are frozen in a group without an
@@ -95,6 +95,9 @@ class GroupSimulation {
   // your fake database.
   absl::Status Freeze(const GroupWorker* worker);
   absl::Status Resume(const GroupWorker* worker);
+  // Stops the executor of the worker's handlers until Resume(), while its member goes on. After
+  // five seconds the member gives up its slots, as a Group with an executor does.
+  absl::Status Hang(const GroupWorker* worker);
   // Partitions the network: until Heal(), these members reach only each other and the arbiter.
   absl::Status Cut(const std::vector<const GroupWorker*>& workers);
   absl::Status Heal();

@@ -6,6 +6,7 @@
 #include <vector>
 
 #include "absl/strings/str_cat.h"
+#include "group/grant_dispatcher.h"
 #include "group/member_access.h"
 #include "process/core/settings.h"
 
@@ -55,9 +56,11 @@ ProcessCore::Ports PodProcess::Ports(std::function<void()> on_exit) {
 }
 
 void PodProcess::Start() {
-  MemberAccess::Attach(pod_.Member(), pod_.worker);
-  if (world_.setup().state)
-    MemberAccess::Attach(pod_.Member(), pod_.worker, std::bind_front(&PodProcess::Execute, this));
+  std::function<void(absl::AnyInvocable<void()>)> executor;
+  if (pod_.worker != nullptr)
+    executor = std::bind_front(
+        world_.setup().state ? &PodProcess::Execute : &PodProcess::CallWorker, this);
+  MemberAccess::Attach(pod_.Member(), pod_.worker, std::move(executor));
   Service::Seeds seeds = SeedsOf(options_);
   seeds.look_up = std::bind_front(&PodProcess::LookUp, this);
   const absl::Status status = core_.Start(*pod_.machine->node(), std::move(seeds));
@@ -71,6 +74,14 @@ void PodProcess::LookUp(const Endpoint& seed, const Service::Seeds::Found& found
     for (std::string& address : world_.LookUp(pod_))
       buses.push_back({std::move(address), seed.port});
     found(std::move(buses));
+  });
+}
+
+void PodProcess::CallWorker(absl::AnyInvocable<void()> call) {
+  if (world_.setup().state || (tasks_.empty() && world_.now() >= pod_.hung_until)) return call();
+  Execute([this, call = std::move(call)]() mutable {
+    const absl::Status thrown = CallHandler("that has waited", std::move(call));
+    if (!thrown.ok()) options_.service.on_notice(thrown);
   });
 }
 

@@ -23,6 +23,8 @@ class PodProcess final : public Observer {
 
   void Start();      // Call it once the node runs.
   void Terminate();  // SIGTERM.
+  // Runs a call of the worker at once, unless a user's executor hangs or is still catching up.
+  void CallWorker(absl::AnyInvocable<void()> call);
 
   void OnEvent(const Event& event, Instant now) override { core_.OnEvent(event, now); }
   void OnWarning(std::string_view text) override { world_.Trace(pod_.name, std::string(text)); }
@@ -40,7 +42,7 @@ class PodProcess final : public Observer {
   ProcessCore::Ports Ports(std::function<void()> on_exit);
   void LookUp(const Endpoint& seed, const Service::Seeds::Found& found);
   void Tick();
-  // The executor of PodSetup::state, which runs its tasks late and in their order.
+  // Runs the tasks late and in their order. With PodSetup::state, all messages wait here.
   void Execute(absl::AnyInvocable<void()> task);
   void RunTaskLater();
 

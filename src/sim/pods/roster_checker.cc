@@ -36,7 +36,11 @@ std::string RosterChecker::WhyUnsettled(const std::vector<Pod*>& pods) const {
   for (const Pod* viewer : pods) {
     const std::vector<MemberInfo> listed = viewer->Member().Members();
     if (listed != heard_.at(viewer)) return viewer->name + " has not heard of its list of members";
-    if (listed.size() != pods.size() || !std::ranges::is_sorted(listed, {}, &MemberInfo::id))
+    // A member whose program hangs has no slots, and is still a member.
+    const size_t hung = std::ranges::count_if(world_.Living(viewer->app), [this](const Pod* pod) {
+      return pod->IsAwake() && pod->side == 0 && pod->hung_until == Instant::InfiniteFuture();
+    });
+    if (listed.size() != pods.size() + hung || !std::ranges::is_sorted(listed, {}, &MemberInfo::id))
       return absl::StrCat(viewer->name, " lists ", listed.size(), " members of ", pods.size());
     for (const Pod* pod : pods) {
       if (!std::ranges::contains(listed, TruthOf(*pod, *viewer)))

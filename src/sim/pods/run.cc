@@ -188,13 +188,11 @@ void PodRun::Strike(Application& app, const Command& step, Pod& pod) {
     world_.Trace(pod.name, "yields");
     app.guards.OnYield(pod);
     pod.Member().YieldSlots();
-  } else if (step.name() == "hang" && setup_.state) {
-    world_.Trace(pod.name, "has an executor that hangs");
-    if (pod.hung_until <= world_.now()) pod.hung_since = world_.now();
-    pod.hung_until = std::max(pod.hung_until, world_.now() + time);
-    world_.Trouble(pod, time);
+  } else if (step.name() == "hang" && pod.worker != nullptr) {
+    world_.Hang(pod, time);
   } else if (step.name() == "hang") {
-    result_.left_out.emplace_back("hang: only pods with state=on have an executor");
+    result_.left_out.emplace_back(
+        "hang: only pods with a worker or with state=on have an executor");
   } else if (step.name() == "hold" && pod.worker == nullptr) {
     app.guards.HoldEnds(pod, time);
   } else if (step.name() == "hold") {

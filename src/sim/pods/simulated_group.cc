@@ -88,7 +88,9 @@ std::vector<Pod*> GroupSimulation::Impl::Running() const {
 
 std::vector<Pod*> GroupSimulation::Impl::Reachable() const {
   std::vector<Pod*> pods = Running();
-  std::erase_if(pods, [](const Pod* pod) { return !pod->IsAwake() || pod->side != 0; });
+  std::erase_if(pods, [this](const Pod* pod) {
+    return !pod->IsAwake() || pod->side != 0 || pod->hung_until > world().now();
+  });
   return pods;
 }
 
@@ -113,6 +115,8 @@ void GroupSimulation::Impl::Resume(Pod& pod) {
   world().Trace(pod.name, "goes on");
   pod.machine->Resume();
   pod.frozen = false;
+  if (pod.hung_until == Instant::InfiniteFuture())
+    pod.hung_until = pod.troubled_until = world().now();
 }
 
 // --- A campaign --------------------------------------------------------------------------------
@@ -152,7 +156,7 @@ void GroupSimulation::Impl::MakeRequests() {
 void GroupSimulation::Impl::EndFaultsOfRequests() {
   world().Heal();
   for (Pod* pod : Running()) {
-    if (pod->frozen) Resume(*pod);
+    if (pod->frozen || pod->hung_until == Instant::InfiniteFuture()) Resume(*pod);
   }
 }
 
@@ -223,7 +227,7 @@ absl::Status GroupSimulation::Settle() {
     std::string why = "pods are still starting or stopping";
     if (complete) {
       why = pods.empty() && !world.Living(0).empty()
-                ? "each member is frozen or cut off"
+                ? "each member is frozen or cut off, or hangs"
                 : impl_->stage().WhyNotAtRest(impl_->app(), pods, waited);
     }
     if (why.empty()) return absl::OkStatus();
@@ -283,6 +287,13 @@ absl::Status GroupSimulation::Crash(const GroupWorker* worker) {
 absl::Status GroupSimulation::Freeze(const GroupWorker* worker) {
   CLUSTERKIT_ASSIGN_OR_RETURN(Pod* const pod, impl_->PodOf(worker));
   impl_->Freeze(*pod);
+  return absl::OkStatus();
+}
+
+absl::Status GroupSimulation::Hang(const GroupWorker* worker) {
+  CLUSTERKIT_ASSIGN_OR_RETURN(Pod* const pod, impl_->PodOf(worker));
+  impl_->app().owners.OnFault();
+  impl_->world().Hang(*pod, absl::InfiniteDuration());
   return absl::OkStatus();
 }
 

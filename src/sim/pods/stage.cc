@@ -1,6 +1,7 @@
 #include "sim/pods/stage.h"
 
 #include <algorithm>
+#include <string>
 #include <utility>
 
 #include "absl/strings/str_cat.h"
@@ -10,36 +11,48 @@
 namespace clusterkit::sim {
 namespace {
 
+// Calls a handler of the pod's worker, which waits while the worker's executor hangs.
+template <auto Handler, typename... Arguments>
+void Call(Pod& pod, GroupWorker* worker, Arguments... arguments) {
+  if (worker == nullptr) return;
+  auto call = [worker, ... arguments = std::move(arguments)]() mutable {
+    (worker->*Handler)(std::move(arguments)...);
+  };
+  if (!pod.Runs() || pod.worker != worker) return call();
+  pod.process->CallWorker(std::move(call));
+}
+
 // The checkers hear each call first, and then the user's worker, if there is one.
 Ownership WatchedHandlers(Application& app, Pod& pod, GroupWorker* worker) {
   Ownership ownership;
   ownership.grants.gained = [&app, &pod, worker](const Grant& grant) {
     app.owners.OnGained(pod, grant);
     app.shares.CheckWhole(pod, grant);
-    if (worker != nullptr) worker->OnGained(grant);
+    Call<&GroupWorker::OnGained>(pod, worker, grant);
   };
   ownership.grants.lost = [&app, &pod, worker](const Grant& grant) {
     app.owners.OnLost(pod, grant);
     app.shares.CheckWhole(pod, grant);
     app.guards.OnLost(pod, grant);
-    if (worker != nullptr) worker->OnLost(grant);
+    Call<&GroupWorker::OnLost>(pod, worker, grant);
   };
   ownership.grants.revoked = [&app, &pod, worker](const Grant& grant,
                                                   absl::AnyInvocable<void() &&> release) {
     app.owners.OnRevoked(pod, grant);
     app.shares.CheckWhole(pod, grant);
     app.guards.OnRevoked(pod, grant);
-    if (worker != nullptr) return worker->OnRevoked(grant, std::move(release));
+    if (worker != nullptr)
+      return Call<&GroupWorker::OnRevoked>(pod, worker, grant, std::move(release));
     app.owners.ReleaseLater(pod, grant, app.guards.DrainedFor(pod), std::move(release));
   };
-  ownership.on_config = [watch = app.configs.HandlerOf(pod), worker](uint64_t version,
-                                                                     std::string_view value) {
+  ownership.on_config = [watch = app.configs.HandlerOf(pod), &pod, worker](uint64_t version,
+                                                                           std::string_view value) {
     watch(version, value);
-    if (worker != nullptr) worker->OnConfig(version, value);
+    Call<&GroupWorker::OnConfig>(pod, worker, version, std::string(value));
   };
   ownership.on_members = [&app, &pod, worker](const std::vector<MemberInfo>& members) {
     app.rosters.OnMembers(pod, members);
-    if (worker != nullptr) worker->OnMembers(members);
+    Call<&GroupWorker::OnMembers>(pod, worker, members);
   };
   return ownership;
 }

@@ -181,6 +181,13 @@ void PodWorld::Trouble(Pod& pod, absl::Duration time) {
   pod.troubled_until = std::max(pod.troubled_until, now() + time);
 }
 
+void PodWorld::Hang(Pod& pod, absl::Duration time) {
+  Trace(pod.name, "has an executor that hangs");
+  if (pod.hung_until <= now()) pod.hung_since = now();
+  pod.hung_until = std::max(pod.hung_until, now() + time);
+  Trouble(pod, time);
+}
+
 void PodWorld::Cut(const std::vector<Pod*>& pods, absl::Duration time) {
   ++sides_;
   for (Pod* pod : pods) {

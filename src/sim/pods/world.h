@@ -106,6 +106,7 @@ class PodWorld final : private Machine::World, private Scheduler::Target {
   // With `pod_closes` it is the pod's own process that ends its links.
   void Reject(Pod& pod, absl::Duration time, bool outwards, bool pod_closes);
   void Trouble(Pod& pod, absl::Duration time);
+  void Hang(Pod& pod, absl::Duration time);  // Stops the executor of its program.
 
   // What DNS tells this pod now.
   std::vector<std::string> LookUp(Pod& pod);
