@@ -117,7 +117,9 @@ class Client(HandleOwner):
             if outcome.wait(call.deadline):
                 return answer_of(outcome.value)
             why = "the deadline has passed, and the client's thread is held up"
-            raise in_doubt(why) if call.write else error_of(Code.DEADLINE_EXCEEDED, why)
+            if call.write:
+                raise in_doubt(why, call.message)
+            raise error_of(Code.DEADLINE_EXCEEDED, why)
         finally:
             session.cancel(call)
             if stop:

@@ -216,7 +216,7 @@ class Core:
     def _fail(self, call: Call, code: Code, why: str, now: float) -> None:
         """The one place that chooses an error, so that no write in doubt passes for undone."""
         doubtful = call.write and (call.in_doubt or call.link is not None)
-        self._finish(call, in_doubt(why) if doubtful else error_of(code, why), now)
+        self._finish(call, in_doubt(why, call.message) if doubtful else error_of(code, why), now)
 
     def _expire(self, call: Call, now: float) -> None:
         why = [f"the deadline has passed for slot {call.slot}"]

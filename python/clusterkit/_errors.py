@@ -60,5 +60,6 @@ def error_of(code: Code, text: str) -> Error:
     return classes.get(code, Error)(code, text)
 
 
-def in_doubt(why: str) -> Unknown:
-    return Unknown(Code.UNKNOWN, "the write may have been executed: " + why)
+def in_doubt(why: str, is_message: bool) -> Unknown:
+    doubt = "message may have been handled" if is_message else "write may have been executed"
+    return Unknown(Code.UNKNOWN, f"the {doubt}: {why}")

@@ -225,7 +225,7 @@ def _closed(_: Call) -> Error:
 
 def _abandoned(code: Code, why: str) -> Callable[[Call], Error]:
     """The errors of calls of which nobody can tell how far they have come."""
-    return lambda call: in_doubt(why) if call.write else error_of(code, why)
+    return lambda call: in_doubt(why, call.message) if call.write else error_of(code, why)
 
 
 _sessions: set[weakref.ref[Session]] = set()

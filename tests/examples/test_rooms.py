@@ -48,7 +48,7 @@ class Rooms(OperatedTest):
             owner = self.programs[client.owner_of("lobby").address[1]].process
             owner.send_signal(signal.SIGSTOP)
             self.addCleanup(owner.kill)
-            with self.assertRaises(clusterkit.Unknown):
+            with self.assertRaisesRegex(clusterkit.Unknown, "message may have been handled"):
                 client.send("lobby", "SAY lobby lost")
             self.assertEqual(client.send("lobby", "READ lobby"), b"")
 
