@@ -217,8 +217,11 @@ void Handshake::SendHello(const Link& link, const Hello* dialler) {
   hello.receiver_host = link.remote_host;
   hello.socket = link.socket;
   hello.seeds = seeds_.Greet(link, dialler != nullptr ? &dialler->sender : nullptr);
-  const bool meets =
-      dialler != nullptr ? !dialler->landmarks.empty() : membership_.InvitedAt(link.id).has_value();
+  // A node that seeks readmission will introduce itself to its former voters, which an operator may
+  // have reset and given slots meanwhile.
+  const bool meets = dialler != nullptr ? !dialler->landmarks.empty()
+                                        : protocol_->SeeksAdmission() ||
+                                              membership_.InvitedAt(link.id).has_value();
   if (meets && !hello.seeds) hello.landmarks = LandmarksOf(table_, options_);
   if (options_.group) hello.features |= kFeatureGroup;
   if (process_.resets) hello.features |= kFeatureResets;

@@ -75,6 +75,7 @@ class Protocol {
   virtual bool OnSaved() = 0;
   // A peer has found another process with this node's id, and this one ends.
   virtual void OnTwin() {}
+  virtual bool SeeksAdmission() const { return false; }  // To a cluster with metadata.
   // Ends the leases that the protocol itself has given out.
   virtual void EndAuthority() {}
   virtual void OnCron() = 0;

@@ -74,6 +74,7 @@ class MetadataProtocol final : public Protocol, private Part {
   void OnNewJob() override;
   bool OnSaved() override;
   void OnTwin() override { metadata_.OnTwin(); }
+  bool SeeksAdmission() const override { return !metadata_.admitted(); }
   void EndAuthority() override { leases_.hosted().RevokeAll(); }
   void OnCron() override;
   bool OnlyProbe() override;
