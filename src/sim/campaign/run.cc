@@ -258,6 +258,9 @@ class Run {
     static const auto* const harms = new std::set<std::string>{
         "wipe", "damage", "restore", "reset", "forget", "leave", "data", "delslots"};
     harmed_ = harmed_ || harms->contains(name) || command.HasWord("takeover");
+    if (name == "overrule") overruled_.insert(command.words()[0]);
+    if (name == "crash" && overruled_.erase(command.words()[0]) > 0)
+      crashed_since_overruled_.insert(command.words()[0]);
     if (name == "forget" || name == "leave") {
       requests_end_ =
           cluster_.now() + 2 * setup_.options.node_timeout + setup_.options.manual_failover_timeout;
@@ -361,7 +364,8 @@ class Run {
     for (int i = 0; i < kMostRepairs; ++i) {
       Trace("", absl::StrCat("# not whole: ", std::string(CheckWhole(cluster_).message())));
       if (!harmed_ || workload_->Unattended()) return false;
-      const bool acted = Recover() || ForceOldReplicas() || AllowFailovers() || CoverSlots();
+      const bool acted =
+          Recover() || ForceOldReplicas() || AllowFailovers() || CoverSlots() || OverruleAgain();
       if (!acted || !LeadingMember(cluster_)) return false;
       AdvanceTo(cluster_.now() + setup_.options.node_timeout);
       if (AdvanceUntilWhole(result_.healing_bound)) return true;
@@ -434,6 +438,18 @@ class Run {
       allowed = result_.repaired = true;
     }
     return allowed;
+  }
+
+  // An order to overrule the data guard ends with its process, so the operator gives it again.
+  bool OverruleAgain() {
+    bool overruled = false;
+    for (const Name& name : std::exchange(crashed_since_overruled_, {})) {
+      if (!cluster_.Running(name) || !cluster_.node(name).view()->data_missing()) continue;
+      result_.coverage.Count("action: overrule again");
+      Do("overrule " + name);
+      overruled = result_.repaired = true;
+    }
+    return overruled;
   }
 
   void CalmDown() {
@@ -542,6 +558,7 @@ class Run {
   Strikes strikes_;
   Rng clocks_;
   std::set<Name> campaigning_, halted_, too_old_, damaged_;
+  std::set<Name> overruled_, crashed_since_overruled_;
   Sleeps sleeps_;
 };
 
