@@ -8,7 +8,8 @@
 // Callers are admitted from this machine, or with --open-clients from all. The chat port has no
 // TLS. CLUSTER_PEM and CLIENT_PEM name the files for the library's ports: see docs/security.md.
 
-// Asio 1.22 uses std::exchange without its header.
+// Asio 1.22 does not know that clang has coroutines, and uses std::exchange without its header.
+#define ASIO_HAS_CO_AWAIT 1
 #include <utility>
 //
 #include <asio/co_spawn.hpp>
@@ -38,9 +39,9 @@ constexpr size_t kMaxLineBytes = 1024;
 constexpr long kMaxSessions = 500;  // NOLINT(google-runtime-int): the type of use_count().
 
 // GroupHandle::Send for a coroutine.
-asio::awaitable<Answer> Ask(const clusterkit::GroupHandle& group, std::string line) {
-  asio::steady_timer done(co_await asio::this_coro::executor,
-                          asio::steady_timer::time_point::max());
+asio::awaitable<Answer> Ask(const clusterkit::GroupHandle& group, tcp::socket& caller,
+                            std::string line) {
+  asio::steady_timer done(caller.get_executor(), asio::steady_timer::time_point::max());
   Answer answer;
   const std::string_view room = CutWord(CutWord(line).second).first;
   const absl::Status sent = group.Send(room, line, [&](Answer reply) {
@@ -63,7 +64,7 @@ asio::awaitable<void> Converse(const clusterkit::GroupHandle& group, tcp::socket
     std::string line = input.substr(0, end - 1);
     input.erase(0, end);
     if (line.ends_with('\r')) line.pop_back();
-    const Answer answer = co_await Ask(group, std::move(line));
+    const Answer answer = co_await Ask(group, socket, std::move(line));
     const std::string output = (answer.ok() ? "OK " + *answer : answer.status().ToString()) + "\n";
     co_await asio::async_write(socket, asio::buffer(output), use_awaitable);
   }

@@ -13,7 +13,7 @@ absl::Status NoMember() {
   return absl::FailedPreconditionError("this process is no member of a group");
 }
 
-absl::Status PostTo(const GroupHandle& member, MemberState::Task task) {
+absl::Status PostTo(const GroupHandle& member, MemberState::Task&& task) {
   MemberState* state = MemberState::Behind(member);
   return state != nullptr ? state->Post(std::move(task)) : NoMember();
 }

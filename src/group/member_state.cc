@@ -112,7 +112,7 @@ void MemberState::End() {
   guards_.waker().Connect(nullptr);
 }
 
-absl::Status MemberState::Post(Task task) {
+absl::Status MemberState::Post(Task&& task) {
   if (origin_.inherited()) return NotRunning();
   {
     const std::lock_guard lock(tasks_mutex_);
@@ -136,8 +136,8 @@ absl::Status MemberState::BeginSend(size_t bytes, bool of_client) {
     return absl::FailedPreconditionError("this member is about to end: send from another one");
   const size_t parts = of_client ? 2 : 1;
   const bool too_many = ++sends_ > GroupHandle::kMaxOpenMessages / parts;
-  if ((send_bytes_ += bytes) <= GroupHandle::kMaxOpenMessageBytes / parts && !too_many)
-    return absl::OkStatus();
+  const size_t open_bytes = send_bytes_ += bytes;
+  if (!too_many && open_bytes <= GroupHandle::kMaxOpenMessageBytes / parts) return absl::OkStatus();
   EndSend(bytes);
   return absl::ResourceExhaustedError(
       absl::StrCat("a member may have ", GroupHandle::kMaxOpenMessages, " messages with ",

@@ -95,7 +95,7 @@ class MemberState : public std::enable_shared_from_this<MemberState> {
   SlotGuard HoldClosed(SlotId slot) { return Enter(slot, /*even_if_closed=*/true); }
 
   // Has the loop run `task`. Returns FailedPrecondition if the member does not run.
-  absl::Status Post(Task task);
+  absl::Status Post(Task&& task);
   std::vector<Task> TakeTasks();
 
   // Counts a message that the program sends, until EndSend(). Returns the errors of its limits,

@@ -7,7 +7,7 @@
 
 namespace clusterkit {
 
-void ExecutorQueue::Post(const char* name, absl::AnyInvocable<void()> call) {
+void ExecutorQueue::Post(const char* name, absl::AnyInvocable<void()>&& call) {
   std::unique_lock lock(mutex_);
   if (closed_) return;
   calls_.push_back({name, std::move(call)});

@@ -32,7 +32,7 @@ class ExecutorQueue : public std::enable_shared_from_this<ExecutorQueue> {
       : executor_(std::move(executor)), timeout_(timeout), warn_(std::move(warn)) {}
 
   // Only the member's thread calls these two. `name` is that of the handler, for warnings.
-  void Post(const char* name, absl::AnyInvocable<void()> call);
+  void Post(const char* name, absl::AnyInvocable<void()>&& call);
   // False from the moment at which the executor has stood still for the timeout, until it has run
   // all calls.
   bool KeepsUp();

@@ -51,7 +51,7 @@ class GroupCalls {
   void OnStopped(int exit_status);
 
  private:
-  void Post(const char* name, absl::AnyInvocable<void()> call,
+  void Post(const char* name, absl::AnyInvocable<void()>&& call,
             HandlerThread::Kind kind = HandlerThread::Kind::kHandler);
   // Null if `handler` is, which must outlive the result.
   std::function<void(const Grant&)> Queued(const char* name,
@@ -91,7 +91,8 @@ GroupCalls::GroupCalls(const Group::Options& options, Ownership program)
                                               std::bind_front(&HandlerThread::Alarm, &thread_));
 }
 
-void GroupCalls::Post(const char* name, absl::AnyInvocable<void()> call, HandlerThread::Kind kind) {
+void GroupCalls::Post(const char* name, absl::AnyInvocable<void()>&& call,
+                      HandlerThread::Kind kind) {
   if (executor_ != nullptr) return executor_->Post(name, std::move(call));
   thread_.Post(kind, name, std::move(call));
 }

@@ -73,7 +73,9 @@ struct Notebook {
   }
   Result Ask(Notes& from, std::string_view key, std::string message) {
     std::optional<Result> result;
-    REQUIRE(from.group().Send(key, std::move(message), [&](Result reply) { result = reply; }).ok());
+    const absl::Status sent =
+        from.group().Send(key, std::move(message), [&](const Result& reply) { result = reply; });
+    REQUIRE(sent.ok());
     return Await(result);
   }
   Result Ask(std::string_view key, std::string message = "") {
@@ -186,7 +188,7 @@ TEST_CASE("a handler may send to another slot of the same move") {
   std::optional<GroupMessage> open;
   std::optional<Result> outer;
   owner->on_message = [&](GroupMessage message) { open = std::move(message); };
-  REQUIRE(f.Other("key").group().Send("key", "", [&](Result reply) { outer = reply; }).ok());
+  REQUIRE(f.Other("key").group().Send("key", "", [&](const Result& reply) { outer = reply; }).ok());
   REQUIRE(f.group.Advance(Milliseconds(50)).ok());
   owner->on_message = nullptr;
   REQUIRE(f.group.Stop(owner).ok());

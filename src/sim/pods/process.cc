@@ -77,7 +77,7 @@ void PodProcess::LookUp(const Endpoint& seed, const Service::Seeds::Found& found
   });
 }
 
-void PodProcess::CallWorker(absl::AnyInvocable<void()> call) {
+void PodProcess::CallWorker(absl::AnyInvocable<void()>&& call) {
   if (world_.setup().state || (tasks_.empty() && world_.now() >= pod_.hung_until)) return call();
   Execute([this, call = std::move(call)]() mutable {
     const absl::Status thrown = CallHandler("that has waited", std::move(call));
@@ -85,7 +85,7 @@ void PodProcess::CallWorker(absl::AnyInvocable<void()> call) {
   });
 }
 
-void PodProcess::Execute(absl::AnyInvocable<void()> task) {
+void PodProcess::Execute(absl::AnyInvocable<void()>&& task) {
   tasks_.push_back(std::move(task));
   if (tasks_.size() == 1) RunTaskLater();
 }

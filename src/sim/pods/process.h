@@ -24,7 +24,7 @@ class PodProcess final : public Observer {
   void Start();      // Call it once the node runs.
   void Terminate();  // SIGTERM.
   // Runs a call of the worker at once, unless a user's executor hangs or is still catching up.
-  void CallWorker(absl::AnyInvocable<void()> call);
+  void CallWorker(absl::AnyInvocable<void()>&& call);
 
   void OnEvent(const Event& event, Instant now) override { core_.OnEvent(event, now); }
   void OnWarning(std::string_view text) override { world_.Trace(pod_.name, std::string(text)); }
@@ -43,7 +43,7 @@ class PodProcess final : public Observer {
   void LookUp(const Endpoint& seed, const Service::Seeds::Found& found);
   void Tick();
   // Runs the tasks late and in their order. With PodSetup::state, all messages wait here.
-  void Execute(absl::AnyInvocable<void()> task);
+  void Execute(absl::AnyInvocable<void()>&& task);
   void RunTaskLater();
 
   PodWorld& world_;
