@@ -96,6 +96,13 @@ class Load(harness.ProcessTest):
     def grown(self):
         return (self.target.resident_bytes() - self.memory) / MEGABYTE
 
+    def queued_in_kernel(self):
+        """Megabytes that the server's sockets have yet to send."""
+        with open("/proc/net/tcp", encoding="ascii") as table:
+            sockets = [line.split() for line in table]
+        return sum(int(fields[4].split(":")[0], 16) for fields in sockets
+                   if fields[1].endswith(f":{self.target.port:04X}")) / MEGABYTE
+
     def used(self):
         return int(self.target.info("memory")["used_memory"])
 
@@ -154,6 +161,7 @@ class Readers(Load):
                     for reader in readers:
                         self.assertEqual(len(reader.recv(1)), 1)
                     self.assertLess(self.grown(), 600)
+            self.assertLess(self.queued_in_kernel(), 150)
             last = readers[-1]
             last.setsockopt(socket.SOL_SOCKET, socket.SO_RCVBUF, MEGABYTE)
             read_exactly(last, requests * reply - 20)

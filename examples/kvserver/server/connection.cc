@@ -27,6 +27,9 @@ constexpr size_t kFlushBytes = size_t{256} << 10;
 constexpr size_t kMaxInputWhileBlocked = size_t{1} << 20;
 // Output that may wait for a client without output limit before its next request is served.
 constexpr size_t kMaxOutputWaiting = kFlushBytes;
+// Output that the kernel takes beyond what the client's window admits. Left to itself it takes
+// megabytes for each client that does not read, and all others wait while they are copied.
+constexpr int kMaxUnsentInKernel = kFlushBytes;
 // Answers to a TLS client that asks for new keys again and again, and for nothing else.
 constexpr size_t kMaxKeyAnswers = size_t{16} << 10;
 // What "no limit" means for output: libuv takes a buffer of less than 4 GiB at once.
@@ -85,6 +88,8 @@ Connection::Connection(Server& server, ClientId id, uv_tcp_t* socket,
   write_.data = this;
   uv_tcp_nodelay(socket, 1);
   DescribeSocket(*socket, client_);
+  setsockopt(client_.fd, IPPROTO_TCP, TCP_NOTSENT_LOWAT, &kMaxUnsentInKernel,
+             sizeof(kMaxUnsentInKernel));
   const auto keepalive_seconds = static_cast<int>(server.config_.tcp_keepalive);
   if (keepalive_seconds > 0) SetKeepalive(client_.fd, keepalive_seconds);
 }
