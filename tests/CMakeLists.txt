@@ -112,8 +112,8 @@ add_custom_target(with_threads)
 foreach(test adapters/contract_test server/server_test adapters/rocks_store_test client/client_test
              examples/custom_transport_test examples/example_sharded_rocksdb examples/example_backup
              examples/example_sharded_counter examples/example_workers examples/example_watching
-             examples/example_lock_service process/process_http process/process_append_log
-             process/process_snapshots process/process_top)
+             examples/example_lock_service examples/example_rooms process/process_http
+             process/process_append_log process/process_snapshots process/process_top)
   cmake_path(GET test PARENT_PATH dir)
   cmake_path(GET test FILENAME name)
   if(CLUSTERKIT_BUILD_EXAMPLES OR NOT dir MATCHES "examples|process")
@@ -125,7 +125,7 @@ foreach(test adapters/contract_test server/server_test adapters/rocks_store_test
 endforeach()
 foreach(program contract_test server_test rocks_store_test client_test custom_transport_test
                 sharded_rocksdb sharded_counter check_history smallest_worker workers
-                lock_service kvserver clusterkit-ctl clusterkit-top)
+                lock_service rooms kvserver clusterkit-ctl clusterkit-top)
   if(TARGET ${program})
     add_dependencies(with_threads ${program})
   endif()
