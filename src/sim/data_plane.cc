@@ -16,6 +16,7 @@
 #include "sim/checkers/writes_kept.h"
 #include "sim/lineage.h"
 #include "sim/safe_writer.h"
+#include "slots/slot_sets.h"
 
 namespace clusterkit::sim {
 namespace {
@@ -261,7 +262,7 @@ class DataPlane::Impl::Host final : public Observer, public Transport::Handler {
     data_.progress.synced = true;
     if (serves && obeys_pause_ == 0) {
       Write(view.self(), plane_->options.writes_per_tick);
-      safe_.OnWrite(view, data_.progress.offset);
+      safe_.OnWrite(view, {data_.progress.offset, Served()});
     }
     AcknowledgeSafe();
     if (view.data_missing()) return;
@@ -286,10 +287,18 @@ class DataPlane::Impl::Host final : public Observer, public Transport::Handler {
   void AcknowledgeSafe() {
     const std::shared_ptr<const ClusterView> view = View();
     if (view->self().role != Role::kPrimary) return;
-    const std::optional<uint64_t> safe = safe_.Acknowledge(*view, data_.progress.offset);
+    const std::optional<SafeWriter::Write> safe = safe_.Acknowledge(*view, data_.progress.offset);
     if (!safe) return;
-    if (std::exchange(served_in_, view) != view) served_ = SlotsServed(*view);
-    plane_->safe.OnAcknowledged(AsPrimary(*view, served_, UpTo(data_.lineage, *safe)));
+    // A write cannot be for a slot that has arrived since it was executed.
+    const SlotSet slots = Common(*safe->slots, *Served());
+    plane_->safe.OnAcknowledged(AsPrimary(*view, slots, UpTo(data_.lineage, safe->offset)));
+  }
+
+  std::shared_ptr<const SlotSet> Served() {
+    const std::shared_ptr<const ClusterView> view = View();
+    if (std::exchange(served_in_, view) != view)
+      served_ = std::make_shared<const SlotSet>(SlotsServed(*view));
+    return served_;
   }
 
   // What this copy has. Its primary counts that if both speak of the same term.
@@ -449,7 +458,7 @@ class DataPlane::Impl::Host final : public Observer, public Transport::Handler {
   std::set<LinkId> replicas_;
   std::map<LinkId, Instant> confirmed_at_;  // Of replicas that confirm safe writes.
   SafeWriter safe_;
-  SlotSet served_;  // By this view:
+  std::shared_ptr<const SlotSet> served_;  // By this view:
   std::shared_ptr<const ClusterView> served_in_;
   std::optional<LinkId> upstream_;
   Endpoint upstream_address_;
