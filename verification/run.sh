@@ -253,6 +253,13 @@ arbiter | LOWERS_CEILING       | T1   | -DTERM=1 -DGAINS=3 -DPONGS -DLAGGING -DL
 arbiter | RENEWS_ENDED         | T1   | -DRESTORES -DRENEWS_ENDED
 arbiter | TAKES_FROM_LATER     | T1   | -DRESTORES -DTAKES_FROM_LATER
 arbiter | RESTORES+LAGGING     | T1   | -DRESTORES -DLAGGING
+holders | -                    | pass |
+holders | REACH_TAKEOVERS      | reached | -DREACH_TAKEOVERS
+holders | NO_ENTRY             | A1   | -DNO_ENTRY
+holders | TRUSTS_ENTRY         | A1   | -DTRUSTS_ENTRY
+holders | WITHDRAWS_LATE       | A1   | -DWITHDRAWS_LATE
+holders | LISTS_FIRST          | A1   | -DLISTS_FIRST
+holders | FORCED_DELETION      | A1   | -DFORCED_DELETION
 merge   | -                    | pass |
 merge   | TOKENS               | pass | -DTOKENS -DELDERS=2 -DYOUNGERS=2
 merge   | REACH_YOUNGER        | reached | -DREACH_YOUNGER

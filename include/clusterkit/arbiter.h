@@ -3,7 +3,7 @@
 //
 //   options->arbiter = std::make_shared<MyArbiter>(database);  // Before Group::Start.
 //
-// docs/groups.md is the manual, and examples/postgres_arbiter is a complete implementation.
+// The components `kubernetes` and `postgres` each have one. docs/groups.md is the manual.
 
 #ifndef CLUSTERKIT_ARBITER_H_
 #define CLUSTERKIT_ARBITER_H_
@@ -11,6 +11,7 @@
 #include <cstddef>
 #include <string>
 #include <string_view>
+#include <vector>
 
 #include "absl/status/statusor.h"
 
@@ -27,6 +28,7 @@ namespace clusterkit {
 class Arbiter {
  public:
   static constexpr size_t kMaxValueBytes = 24 << 10;
+  static constexpr size_t kMaxValueBytesWithPods = 512 << 10;  // If OwnPod() is not empty.
 
   virtual ~Arbiter() = default;
 
@@ -37,6 +39,19 @@ class Arbiter {
   // been replaced or not, or may still be replaced later.
   virtual absl::StatusOr<bool> CompareAndSet(std::string_view expected,
                                              std::string_view desired) = 0;
+
+  // Override these two only if the store also knows for sure which processes have ended, as an
+  // orchestrator does. The group then outlasts 15 minutes without the store, and not 10 seconds.
+  //
+  // Returns the id of the pod in which this process runs, and must not block. A pod is a set of
+  // processes that share their ports, and its id never returns once the pod has ended. The id has
+  // 1 to 64 letters, digits and hyphens, or the member does not start.
+  virtual std::string OwnPod() const { return ""; }
+  // Returns the ids of all pods that may still run a member, and perhaps others. A pod that is left
+  // out must have ended for good, so the list must not come from a cache.
+  virtual absl::StatusOr<std::vector<std::string>> ListPods() {
+    return absl::UnimplementedError("an arbiter that overrides OwnPod must override ListPods too");
+  }
 };
 
 }  // namespace clusterkit

@@ -9,6 +9,7 @@
 #include "adapters/os/thread.h"
 #include "base/guarded.h"
 #include "base/status_macros.h"
+#include "metadata/bootstrap/arbiter_value.h"
 #include "metadata/bootstrap/seed_port.h"
 #include "node/runtime/internals.h"
 
@@ -24,8 +25,10 @@ absl::Status MakeCall(Arbiter& arbiter, const metadata::ArbiterCall& call,
   }
   CLUSTERKIT_ASSIGN_OR_RETURN(answer.value, arbiter.Read());
   // A longer value is foreign, and this much of it shows that.
-  if (answer.value.size() > Arbiter::kMaxValueBytes)
-    answer.value.resize(Arbiter::kMaxValueBytes + 1);
+  if (answer.value.size() > Arbiter::kMaxValueBytesWithPods)
+    answer.value.resize(Arbiter::kMaxValueBytesWithPods + 1);
+  // The pods in the value existed before the read, so a later list lacks only those that ended.
+  if (call.lists_pods) answer.pods = arbiter.ListPods();
   return absl::OkStatus();
 }
 
@@ -94,6 +97,12 @@ ArbiterCaller::ArbiterCaller(Node& node, EventLoop& loop, std::shared_ptr<Arbite
 ArbiterCaller::~ArbiterCaller() = default;
 
 absl::Status ArbiterCaller::Start() {
+  CLUSTERKIT_RETURN_IF_ERROR(Guarded([this] {
+    pod_ = arbiter_->OwnPod();
+    if (pod_.empty() || metadata::IsPodId(pod_)) return absl::OkStatus();
+    return absl::InvalidArgumentError(
+        "Arbiter::OwnPod must return at most 64 letters, digits and hyphens");
+  }));
   if (run_aside_) return absl::OkStatus();
   thread_ = std::make_unique<Thread>(loop_);
   CLUSTERKIT_RETURN_IF_ERROR(thread_->Start());
@@ -101,6 +110,11 @@ absl::Status ArbiterCaller::Start() {
     thread_->Run(std::move(work), std::move(then));
   };
   return absl::OkStatus();
+}
+
+void ArbiterCaller::Enable() {
+  NodeInternals::UseSeedPort(
+      node_, [this](metadata::SeedPort& port, Instant now) { port.UseArbiter(pod_, now); });
 }
 
 // The core may be in the next group already, while the view waits for the disk.

@@ -5,6 +5,7 @@
 
 #include <cstdint>
 #include <memory>
+#include <string>
 
 #include "absl/status/status.h"
 #include "clusterkit/group_worker.h"
@@ -21,8 +22,10 @@ class ArbiterCaller {
   // Does not wait for a call that is under way.
   ~ArbiterCaller();
 
-  // ResourceExhausted: there is no thread to be had.
+  // ResourceExhausted: there is no thread to be had. InvalidArgument: the pod's id is malformed.
   absl::Status Start();
+  // From now on the node holds no lease without a mandate. REQUIRES: Start() has succeeded.
+  void Enable();
   // Call it after each input of the node.
   void Advance();
   // The newest version of the configuration of this view's group that the arbiter holds.
@@ -35,6 +38,7 @@ class ArbiterCaller {
   EventLoop& loop_;
   const std::shared_ptr<Arbiter> arbiter_;
   decltype(Ownership::run_aside) run_aside_;
+  std::string pod_;
   std::unique_ptr<Thread> thread_;
   const std::shared_ptr<bool> alive_ = std::make_shared<bool>(true);
 };

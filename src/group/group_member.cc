@@ -93,9 +93,7 @@ absl::Status GroupMember::Start() {
   CLUSTERKIT_RETURN_IF_ERROR(Announce());
   if (arbiter_) CLUSTERKIT_RETURN_IF_ERROR(arbiter_->Start());
   CLUSTERKIT_RETURN_IF_ERROR(seeds_.Start());
-  if (arbiter_)
-    NodeInternals::UseSeedPort(ports_.node,
-                               [](metadata::SeedPort& port, Instant now) { port.UseArbiter(now); });
+  if (arbiter_) arbiter_->Enable();
   state_.Join(partitions_, ports_.wake);
   return absl::OkStatus();
 }

@@ -256,6 +256,11 @@ class ArbiterOfHost final : public Arbiter {
     const uv::HostMask::Scope signals(host_mask_);
     return arbiter_->CompareAndSet(expected, desired);
   }
+  std::string OwnPod() const override { return arbiter_->OwnPod(); }
+  absl::StatusOr<std::vector<std::string>> ListPods() override {
+    const uv::HostMask::Scope signals(host_mask_);
+    return arbiter_->ListPods();
+  }
 
  private:
   const uv::HostMask host_mask_;

@@ -7,6 +7,7 @@
 #include <memory>
 #include <optional>
 #include <string>
+#include <vector>
 
 #include "absl/strings/ascii.h"
 #include "absl/strings/match.h"
@@ -26,7 +27,7 @@ std::string ValueOf(uint64_t cluster, uint64_t ceiling) {
 
 // One node and its shard.
 struct Asker {
-  Asker() { node.Enable(); }
+  explicit Asker(const std::string& pod = "") { node.Enable({pod, {"10.0.0.1", 17000}}); }
 
   // Returns how long it has taken until the node has won, or `length`.
   absl::Duration Run(absl::Duration length) {
@@ -42,7 +43,8 @@ struct Asker {
   }
   ArbiterAnswer Answer(const ArbiterCall& call) {
     if (fails) return {absl::UnavailableError("no\nroute")};
-    if (!call.desired) return {.value = shard};
+    lists += call.lists_pods ? 1 : 0;
+    if (!call.desired) return {.value = shard, .pods = pods};
     if (read_only) return {absl::PermissionDeniedError("read only")};
     if (shard != call.expected) return {};
     shard = *call.desired;
@@ -55,6 +57,25 @@ struct Asker {
     shard = ValueOf(kGroup, kEpochGap);
     node.OnMandate(kGroup, {mandate, kEpochGap, 0}, now);
   }
+  // These pods hold the mandate of the group, which has a long term.
+  void SetHolders(const std::vector<std::string>& holders) {
+    ArbiterValue value{"", kGroup, 3, 1, kEpochGap, Arbitration::kTermWithHolders};
+    value.holders.emplace();
+    for (const std::string& pod : holders) value.holders->push_back({pod, {"fd00::1", 17000}});
+    shard = ToText(value);
+  }
+  void BecomeHolder() {
+    BecomeMember(Arbitration::kTermWithHolders);
+    standing.leased = true;
+    SetHolders({"other"});
+    Run(absl::Milliseconds(100));
+  }
+  std::string Holders() const {
+    std::string all;
+    for (const Holder& one : Value().holders.value_or(std::vector<Holder>())) all += one.pod + " ";
+    return all;
+  }
+  bool MayOwn() const { return node.LeaseLimit(kGroup, 100) > now; }
   ArbiterValue Value() const { return ParseArbiterValue(shard).value_or(ArbiterValue()); }
 
   Options options = Options::ForGroup();
@@ -63,7 +84,8 @@ struct Asker {
   Instant now;
   Rng rng{1};
   std::string shard;
-  int swaps = 0;
+  absl::StatusOr<std::vector<std::string>> pods = std::vector<std::string>{"own", "other"};
+  int swaps = 0, lists = 0;
   bool fails = false, read_only = false, loses_answer = false;
 };
 
@@ -200,6 +222,135 @@ TEST_CASE("a call that hangs is told") {
   REQUIRE(asker.node.TakeCall(asker.now));
   asker.Run(kTerm);
   CHECK(absl::StrContains(asker.node.trouble(), "hangs"));
+}
+
+TEST_CASE("the holders in an arbiter's value stay readable, and the largest group's fit") {
+  const std::string text =
+      "clusterkit-group-1 name=YQ cluster=9 generation=2 counter=5 ceiling=700 term_ms=900000 "
+      "holders=a-1@17000@10.0.0.1,b@17001@fd00::1";
+  ArbiterValue value = ParseArbiterValue(text).value_or(ArbiterValue());
+  CHECK(ToText(value) == text);
+  CHECK(value.holders.value_or(std::vector<Holder>(2))[1].bus == Endpoint{"fd00::1", 17001});
+  CHECK(!ParseArbiterValue(text + ",c@70000@h"));
+  CHECK(!ParseArbiterValue(text + ",c"));
+
+  value.config = std::make_shared<GroupConfig>(GroupConfig{1, {std::string(kMaxConfigBytes, 'x')}});
+  const Holder longest{std::string(64, 'p'), {std::string(128, 'f'), 65535}};
+  value.holders = std::vector<Holder>(Arbitration::kMostHolders, longest);
+  CHECK(ToText(value).size() <= Arbiter::kMaxValueBytesWithPods);
+}
+
+TEST_CASE("a member uses a mandate only after its own entry, and then outlasts the arbiter") {
+  Asker asker("own");
+  asker.BecomeMember(Arbitration::kTermWithHolders);
+  asker.SetHolders({"own", "other"});  // The entry is that of a former process.
+  asker.read_only = true;
+  asker.Run(absl::Seconds(1));
+  CHECK(!asker.MayOwn());
+  asker.read_only = false;
+  asker.Run(absl::Seconds(1));
+  CHECK(asker.Holders() == "other own ");
+  asker.fails = true;
+  asker.standing.backed = false;  // A gap in the lease costs nothing either.
+  asker.Run(absl::Minutes(14));
+  CHECK(asker.MayOwn());
+  asker.Run(absl::Minutes(1));
+  CHECK(!asker.MayOwn());
+}
+
+TEST_CASE("a holder without a lease withdraws, also if the answer is lost") {
+  Asker asker("own");
+  asker.BecomeHolder();
+  asker.standing.backed = asker.standing.leased = false;
+  asker.loses_answer = GENERATE(false, true);
+  asker.Run(absl::Seconds(1));
+  CHECK(asker.MayOwn());
+  asker.Run(absl::Seconds(3));
+  CHECK(asker.Holders() == "other ");
+  CHECK(!asker.MayOwn());
+}
+
+TEST_CASE("a takeover waits for each holder, until its pod has ended or the term is over") {
+  Asker asker("own");
+  asker.SetHolders({"other", "ended"});
+  asker.Run(absl::Minutes(1));
+  CHECK(!asker.node.won());
+  CHECK(absl::StrContains(asker.node.trouble(), "in the pod other is silent"));
+  CHECK(asker.node.referral() == Referral{{"fd00::1", 17000}, kGroup});
+  if (GENERATE(false, true)) {
+    asker.pods = std::vector<std::string>{"own"};
+    const absl::Duration waited = asker.Run(absl::Minutes(1));
+    CHECK((waited >= kTerm / 2 && waited < 2 * kTerm));
+  } else {
+    const absl::Duration waited = absl::Minutes(1) + asker.Run(absl::Minutes(20));
+    CHECK((waited >= SurelyOver(Arbitration::kTermWithHolders) && waited < absl::Minutes(17)));
+  }
+  CHECK(asker.node.won());
+  CHECK(asker.Holders() == "own ");
+}
+
+TEST_CASE("the controller drops holders that have ended, and lists the pods only now and then") {
+  Asker asker("own");
+  asker.BecomeHolder();
+  asker.pods = std::vector<std::string>{"own"};
+  asker.Run(absl::Minutes(5));
+  CHECK(asker.Holders() == "own ");
+  CHECK(asker.lists <= 6);
+}
+
+TEST_CASE("a holder enters itself again if the value has lost it, and stops for another group") {
+  Asker asker("own");
+  asker.BecomeHolder();
+  asker.standing.controls = false;
+  for (int second = 0; second < 11 && asker.swaps < 2; ++second) {
+    asker.SetHolders({"other"});
+    asker.node.OnMandate(kGroup, {Arbitration::kTermWithHolders, 2 * kEpochGap, 0}, asker.now);
+    asker.Run(absl::Seconds(1));
+  }
+  CHECK(asker.Holders() == "other own ");
+  asker.shard = ValueOf(kGroup + 1, 3 * kEpochGap);
+  asker.Run(kTerm);
+  CHECK(!asker.MayOwn());
+}
+
+TEST_CASE(
+    "a group that has seen its successor does not claim a value that is deleted or restored") {
+  Asker asker("own");
+  asker.BecomeHolder();
+  const std::string backup = asker.shard;
+  asker.standing.leased = false;
+  asker.shard = ValueOf(kGroup + 1, 3 * kEpochGap);
+  asker.Run(kTerm / 2);
+  asker.shard = GENERATE(false, true) ? backup : "";
+  asker.Run(kTerm / 2);
+  CHECK(!asker.MayOwn());
+}
+
+TEST_CASE("a group that began without holders gets none, because some members would be missing") {
+  Asker asker("own");
+  asker.BecomeMember(kTerm);
+  asker.Run(10 * kTerm);
+  CHECK((asker.MayOwn() && asker.swaps <= 42));
+  CHECK((!asker.Value().holders && asker.Value().term == kTerm));
+}
+
+TEST_CASE("a list of pods that fails is told, and delays a takeover only until the term is over") {
+  Asker asker("own");
+  asker.SetHolders({"ended"});
+  asker.pods = absl::UnavailableError("too slow");
+  asker.Run(absl::Minutes(1));
+  CHECK(asker.node.trouble() == "the arbiter cannot list the pods (too slow)");
+  asker.Run(absl::Minutes(16));
+  CHECK(asker.node.won());
+}
+
+TEST_CASE("a member for which the value has no room owns nothing, and says so") {
+  Asker asker("own");
+  asker.BecomeMember(Arbitration::kTermWithHolders);
+  asker.SetHolders(std::vector<std::string>(Arbitration::kMostHolders, "other"));
+  asker.Run(absl::Seconds(1));
+  CHECK((!asker.MayOwn() && asker.swaps == 0));
+  CHECK(absl::StrContains(asker.node.trouble(), "room for 2048 members"));
 }
 
 TEST_CASE("one wrong clock does not raise the agreed time") {

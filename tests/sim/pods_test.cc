@@ -1,8 +1,10 @@
 // The campaign of pods itself: its scripts, and what its runs excuse.
 
+#include <algorithm>
 #include <string>
 
 #include "sim/pods/setup.h"
+#include "sim/pods/stage.h"
 #include "support/catch.h"
 
 namespace clusterkit::sim {
@@ -59,6 +61,43 @@ TEST_CASE("the death of most voters is counted as excused, but not with an arbit
   const std::string steps = "\n+20s lose any count=2";
   CHECK(PlayPods("pods replicas=3" + steps).excuses == Excuses{"a majority of the voters died"});
   CHECK(PlayPods("pods replicas=3 arbiter=on" + steps).excuses.empty());
+}
+
+// The longest time in which some slot has had no owner.
+absl::Duration LongestGap(PodStage& stage, absl::Duration length) {
+  absl::Duration gap, longest;
+  for (const Instant end = stage.world().now() + length; stage.world().now() < end;) {
+    stage.FinishTurn();
+    REQUIRE(!stage.broken());
+    gap = stage.apps()[0].owners.unowned() > 0 ? gap + PodStage::kTurn : absl::ZeroDuration();
+    longest = std::max(longest, gap);
+  }
+  return longest;
+}
+
+TEST_CASE("a group outlasts ten minutes without the API server, with a failover and a restart") {
+  PodStage stage({.seed = 1, .arbiter = true, .api_server = true}, /*trace=*/false);
+  Application& app = stage.apps()[0];
+  app.orchestrator.Scale(3, Orchestrator::kGrace);
+  CHECK(LongestGap(stage, absl::Seconds(20)) < absl::Seconds(9));
+  app.row.Strike("unreachable", {}, absl::Minutes(10));
+  CHECK(LongestGap(stage, absl::Minutes(4)) == absl::ZeroDuration());
+  for (const size_t victim : {0, 1}) {
+    app.orchestrator.Crash(*stage.world().Living(0)[victim], absl::Seconds(5), /*power=*/true);
+    CHECK(LongestGap(stage, absl::Minutes(3)) < absl::Seconds(5));
+  }
+  CHECK(LongestGap(stage, absl::Seconds(30)) < absl::Seconds(1));
+  CHECK(stage.WhyNotAtRest(app, stage.world().Living(0), absl::Seconds(30)).empty());
+}
+
+TEST_CASE("new pods find each other by the API server's value while their name lags") {
+  PodStage stage({.seed = 1, .arbiter = true, .api_server = true, .name_lag = absl::Hours(1)},
+                 /*trace=*/false);
+  Application& app = stage.apps()[0];
+  app.orchestrator.Scale(3, Orchestrator::kGrace);
+  stage.Advance(absl::Seconds(10));
+  CHECK(std::ranges::all_of(stage.world().Living(0),
+                            [&](const Pod* pod) { return app.shares.IsReady(*pod); }));
 }
 
 TEST_CASE("a spare that has just died does not hold up two voters that leave") {

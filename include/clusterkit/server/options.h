@@ -70,6 +70,7 @@ struct ServerOptions {
   static absl::StatusOr<ServerOptions> FromCommandLine(int argc, const char* const* argv);
 
   // The defaults of a group's member, which differ in the node timeout: see Options::ForGroup().
+  // Group::Start also takes `max_frame_bytes` from there, unless you have changed that field.
   static ServerOptions ForGroup();
 
   // Where clients and other nodes reach this one. Nodes talk on a port 10000 above, so that `port`

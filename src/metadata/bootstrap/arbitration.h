@@ -3,42 +3,24 @@
 #ifndef CLUSTERKIT_METADATA_BOOTSTRAP_ARBITRATION_H_
 #define CLUSTERKIT_METADATA_BOOTSTRAP_ARBITRATION_H_
 
+#include <cstddef>
 #include <cstdint>
 #include <memory>
 #include <optional>
 #include <string>
-#include <string_view>
 #include <utility>
 #include <vector>
 
 #include "absl/time/time.h"
 #include "clusterkit/options.h"
 #include "clusterkit/random.h"
+#include "metadata/bootstrap/arbiter_value.h"
 #include "metadata/bootstrap/first_version.h"
 #include "metadata/bootstrap/seed_port.h"
 #include "metadata/control_message.h"
 #include "metadata/group_content.h"
 
 namespace clusterkit::metadata {
-
-// What a group keeps at its arbiter, and the text of that.
-
-struct ArbiterValue {
-  static constexpr absl::Duration kLongestTerm = absl::Hours(24);
-
-  std::string name;  // Options::cluster_name.
-  uint64_t cluster = 0, generation = 0;
-  uint64_t counter = 0;  // Grows with each swap, so that no text comes twice.
-  uint64_t ceiling = 0;  // No token of the group is greater.
-  absl::Duration term;   // No mandate lasts longer. Whole milliseconds.
-  std::shared_ptr<const GroupConfig> config = nullptr;
-};
-
-// The text is a format that users store: "clusterkit-group-1", and then words of the form
-// KEY=VALUE. A later release may add words.
-std::string ToText(const ArbiterValue& value);
-// Empty: something else has written the text.
-std::optional<ArbiterValue> ParseArbiterValue(std::string_view text);
 
 inline absl::Status ArbiterNeedsNoRecovery() {
   return absl::FailedPreconditionError(
@@ -55,9 +37,18 @@ inline absl::Status ArbiterNeedsNoRecovery() {
 // mandates have ended, so the node swaps in a new group and founds it alone. A bootstrap is the
 // same. So is the way on after a restart of all members, whose disks may have gone back in time.
 //
-// Thread-compatible. Model: verification/arbiter.pml.
+// A short term stops the group whenever the arbiter is away, and a long one delays each takeover.
+// An arbiter that knows which pods have ended allows both a long term and a quick takeover. Its
+// value lists the holders: a process uses a mandate only after it has entered itself there. It
+// withdraws when it has no lease, and is dropped when its pod has ended. When no holder is left, no
+// mandate is in use, and nobody has to wait for the end of the term.
+//
+// Thread-compatible. Models: verification/arbiter.pml and holders.pml.
 class Arbitration {
  public:
+  static constexpr absl::Duration kTermWithHolders = absl::Minutes(15);
+  static constexpr size_t kMostHolders = 2048;  // Further members own nothing.
+
   // What the node is now.
   struct Standing {
     uint64_t cluster = 0;   // Zero: the node has no metadata.
@@ -67,12 +58,14 @@ class Arbitration {
     bool mixed = false;    // Other members have no arbiter yet.
     CarryOver known = {};  // Its greatest token and newest configuration.
     uint64_t generation = 0, clock = 0;
+    bool leased = false;  // It may own slots now.
   };
 
   explicit Arbitration(const Options& options) : options_(&options) {}  // Outlives this.
 
-  // Without an arbiter, a node only passes mandates on.
-  void Enable() { enabled_ = true; }
+  // Without an arbiter, a node only passes mandates on. `self` has no pod if the arbiter knows
+  // none.
+  void Enable(Holder self = {});
   bool enabled() const { return enabled_; }
 
   void Advance(const Standing& standing, Instant now, Rng& rng);
@@ -90,6 +83,9 @@ class Arbitration {
   // When a lease in that group has to end, if the group's tokens have come so far.
   Instant LeaseLimit(uint64_t cluster, uint64_t token) const;
 
+  // A holder of a group to which this node does not belong. Caches of names lag, and this does not.
+  const std::optional<Referral>& referral() const { return referral_; }
+
   // For an operator: what is wrong now, and the lines for the log since the last call.
   const std::string& trouble() const { return trouble_; }
   std::vector<std::string> TakeNews() { return std::exchange(news_, {}); }
@@ -103,16 +99,29 @@ class Arbitration {
   // The value as it was read.
   struct Sight {
     std::string text;
-    std::optional<ArbiterValue> value;  // Empty: there is none, or it is foreign.
+    // Without the holders whose pods have ended. Empty: there is no value, or it is foreign.
+    std::optional<ArbiterValue> value;
     Instant since, last;                // The first and the last answer with this text.
     bool fresh = false;                 // Advance() has not acted on the last answer.
+    Instant dropped_at = Instant::InfinitePast();  // A holder was last found to have ended.
   };
   struct Call {
     std::optional<ArbiterValue> swaps_in;
+    bool lists_pods = false, withdraws = false;
     std::optional<Instant> began = {};
   };
 
+  bool knows_pods() const { return !self_.pod.empty(); }
+  // The term without holders. It also sets the pace of the calls.
+  absl::Duration Cycle() const;
   absl::Duration Term() const;
+  bool IsListDue(const Standing& standing, bool at_work, Instant now) const;
+  bool IsListed() const;
+  void OnPods(const absl::StatusOr<std::vector<std::string>>& pods, Instant now);
+  void Renew(const Standing& standing, Instant now, Rng& rng);
+  void Withdraw();
+  bool HaveMandatesEnded() const;
+  std::string WhatBlocks(Instant now) const;
   bool IsRenewalDue(const Standing& standing, Instant now, Rng& rng);
   void OnRead(std::string text, Instant now);
   void ActOnSight(const Standing& standing, Instant now, Rng& rng);
@@ -122,7 +131,14 @@ class Arbitration {
 
   const Options* options_;
   bool enabled_ = false;
+  Holder self_;
   Held held_;
+  uint64_t entered_ = 0;     // The group among whose holders this process is.
+  uint64_t superseded_ = 0;  // A group whose mandate a later generation has ended.
+  Instant leased_at_ = Instant::InfinitePast();  // Or when this process has last swapped.
+  Instant listed_at_ = Instant::InfinitePast();
+  absl::Status list_status_;
+  std::optional<Referral> referral_;
   std::optional<Call> call_;
   std::optional<Sight> sight_;
   Instant next_read_ = Instant::InfinitePast();

@@ -177,7 +177,8 @@ void ClusterChoice::AskArbiter() {
        .mixed = lacks_mandate && std::ranges::any_of(metadata_.content().members, lacks_arbiter),
        .known = Known(),
        .generation = metadata_.content().generation.count,
-       .clock = parts_.process.Clock()},
+       .clock = parts_.process.Clock(),
+       .leased = IsLeased()},
       now_, parts_.process.rng);
   if (arbitration.won()) Leave({"this node gives its group up for the next generation", Known()});
 }

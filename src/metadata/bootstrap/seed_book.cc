@@ -75,6 +75,10 @@ void SeedBook::SetLost(std::vector<Endpoint> lost, Instant now) {
   List(now);
 }
 
+void SeedBook::SetReferral(const std::optional<Referral>& referral, Instant now) {
+  if (std::exchange(referral_, referral) != referral) List(now);
+}
+
 void SeedBook::OnOwnHost(const std::string& host) {
   const auto address = addresses_.find({host, own_.port});
   if (address != addresses_.end()) address->second.own = true;
@@ -82,6 +86,8 @@ void SeedBook::OnOwnHost(const std::string& host) {
 
 void SeedBook::List(Instant now) {
   std::set<Endpoint> wanted(lost_.begin(), lost_.end());
+  if (referral_ && !referral_->bus.host.empty() && referral_->bus != own_)
+    wanted.insert(referral_->bus);
   for (const Seeds::Seed& seed : seeds_->seeds)
     wanted.insert(AddressesOf(seed).begin(), AddressesOf(seed).end());
   std::erase_if(addresses_, [&](const auto& entry) { return !wanted.contains(entry.first); });
@@ -115,8 +121,11 @@ bool SeedBook::OnAnswer(const Endpoint& bus, const NodeId& node,
   const bool same_cluster = theirs && own.cluster != 0 &&
                             (theirs->cluster == own.cluster ||
                              (own.founded_at != 0 && theirs->founded_at == own.founded_at));
+  // Two applications may share a value by mistake, but then hardly their seeds.
+  const bool referred =
+      theirs && referral_ && theirs->cluster == referral_->cluster && theirs->names == names_;
   // A node without seeds gives nothing to judge by.
-  answer.trusted = !theirs || same_cluster;
+  answer.trusted = !theirs || same_cluster || referred;
   if (!answer.trusted) Judge(bus, own, answer, now);
   return answer.trusted;
 }

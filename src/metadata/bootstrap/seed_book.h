@@ -19,7 +19,7 @@ namespace clusterkit::metadata {
 // An address proves little: an orchestrator gives it to another application, while caches of the
 // name still list it. Nor does the spelling of a name, which means other nodes in each namespace.
 // So a peer counts as a node of the same application only if the seeds of each lead to the other,
-// or if most addresses of a seed lead to the peer's cluster.
+// if most addresses of a seed lead to the peer's cluster, or if the arbiter names that cluster.
 //
 // Thread-compatible.
 class SeedBook {
@@ -51,6 +51,7 @@ class SeedBook {
   void SetSeeds(Seeds seeds, const Endpoint& own, Instant now);
   // The addresses of members that were lost, which may have no seed but themselves.
   void SetLost(std::vector<Endpoint> lost, Instant now);
+  void SetReferral(const std::optional<Referral>& referral, Instant now);
 
   // The fields that tell of the seeds.
   SeedGreeting Greeting() const;
@@ -97,6 +98,7 @@ class SeedBook {
   Endpoint own_;
   std::vector<uint32_t> names_;  // See SeedGreeting.
   std::vector<Endpoint> lost_;
+  std::optional<Referral> referral_;
   std::map<Endpoint, Address> addresses_;
   std::optional<Invitation> invitation_;  // The last one.
 };

@@ -4,6 +4,7 @@
 
 #include "membership/connections.h"
 #include "membership/protocol.h"
+#include "metadata/bootstrap/arbitration.h"
 #include "metadata/hosting.h"
 
 namespace clusterkit::metadata {
@@ -19,7 +20,10 @@ constexpr size_t kMostLostMembers = 64;
 }  // namespace
 
 SeedDialer::SeedDialer(const Parts& parts)
-    : Part(parts), connections_(parts.connections), protocol_(parts.protocol) {}
+    : Part(parts),
+      connections_(parts.connections),
+      protocol_(parts.protocol),
+      arbitration_(parts.arbitration) {}
 
 void SeedDialer::OnSeeds(const Seeds& seeds) {
   book_.SetSeeds(seeds, self().bus, now_);
@@ -77,6 +81,7 @@ void SeedDialer::Advance() {
   if (!has_seeds()) return;
   std::erase_if(ending_, [this](const auto& process) { return now_ >= process.second; });
   book_.SetLost(LostMembers(), now_);
+  book_.SetReferral(arbitration_.referral(), now_);
   std::erase_if(dials_,
                 [&](const auto& entry) { return !book_.addresses().contains(entry.first); });
   // A node that has just started dials its known peers, which may spell their addresses otherwise.

@@ -66,6 +66,7 @@ class SeedDialer : private Part {
 
   Connections& connections_;
   const std::unique_ptr<Protocol>& protocol_;
+  const Arbitration& arbitration_;
   SeedBook book_;
   std::map<Endpoint, Dials> dials_;
   std::deque<NodeId> callers_;  // The last unknown nodes whose seeds have led here.

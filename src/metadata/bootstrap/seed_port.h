@@ -8,7 +8,7 @@
 #include <string>
 #include <vector>
 
-#include "absl/status/status.h"
+#include "absl/status/statusor.h"
 #include "clusterkit/options.h"
 #include "clusterkit/time.h"
 #include "clusterkit/types.h"
@@ -31,15 +31,24 @@ struct Seeds {
   bool automatic = false;   // See BootstrapMode.
 };
 
+// The address of a member of the group that the arbiter names.
+struct Referral {
+  Endpoint bus;
+  uint64_t cluster = 0;
+  friend bool operator==(const Referral&, const Referral&) = default;
+};
+
 // Arbiter::CompareAndSet, or without `desired` Arbiter::Read.
 struct ArbiterCall {
   std::string expected = {};
   std::optional<std::string> desired = {};
+  bool lists_pods = false;  // Arbiter::ListPods follows the read.
 };
 struct ArbiterAnswer {
   absl::Status status = {};
   std::string value = {};  // That was read.
   bool swapped = false;
+  absl::StatusOr<std::vector<std::string>> pods = std::vector<std::string>();
 };
 
 // Inputs and outputs of a NodeCore, under the same rules.
@@ -53,8 +62,8 @@ class SeedPort {
   // See Node::Bootstrap. `order` is in range.
   virtual absl::Status Bootstrap(const BootstrapOrder& order, Instant now) = 0;
 
-  // Call it before the node gains slots.
-  virtual void UseArbiter(Instant now) = 0;
+  // Call it before the node gains slots. `pod` is Arbiter::OwnPod.
+  virtual void UseArbiter(std::string pod, Instant now) = 0;
   // The call must not begin before `now`. The next one comes after its answer.
   virtual std::optional<ArbiterCall> TakeArbiterCall(Instant now) = 0;
   virtual void OnArbiterAnswer(const ArbiterAnswer& answer, Instant now) = 0;

@@ -120,7 +120,7 @@ class NodeCore::Impl final : public NodeCore, private metadata::SeedPort {
   bool TakeLookupWish() override { return seeds_.TakeLookupWish(); }
   std::string WhyNoCluster() override { return protocol_->WhyNoCluster(); }
   absl::Status Bootstrap(const BootstrapOrder& order, Instant now) override;
-  void UseArbiter(Instant now) override;
+  void UseArbiter(std::string pod, Instant now) override;
   std::optional<metadata::ArbiterCall> TakeArbiterCall(Instant now) override;
   void OnArbiterAnswer(const metadata::ArbiterAnswer& answer, Instant now) override;
   uint64_t ConfigAtArbiter(uint64_t cluster) override;

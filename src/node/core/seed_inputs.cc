@@ -24,9 +24,9 @@ absl::Status NodeCore::Impl::Bootstrap(const BootstrapOrder& order, Instant now)
   return status;
 }
 
-void NodeCore::Impl::UseArbiter(Instant now) {
+void NodeCore::Impl::UseArbiter(std::string pod, Instant now) {
   Begin(now);
-  arbitration_.Enable();
+  arbitration_.Enable({std::move(pod), table().self().bus});
   if (!process_.gone) Settle();
 }
 

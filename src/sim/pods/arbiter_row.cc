@@ -18,6 +18,8 @@ class ArbiterRow::Connection final : public Arbiter,
   void RunAside(absl::AnyInvocable<void()> work, absl::AnyInvocable<void()> then);
   absl::StatusOr<std::string> Read() override;
   absl::StatusOr<bool> CompareAndSet(std::string_view expected, std::string_view desired) override;
+  std::string OwnPod() const override { return world_.setup().api_server ? IdOf(pod_) : ""; }
+  absl::StatusOr<std::vector<std::string>> ListPods() override;
 
  private:
   enum class Outcome : uint8_t { kAnswered, kFails, kAnswerIsLost, kAppliesLate };
@@ -29,6 +31,7 @@ class ArbiterRow::Connection final : public Arbiter,
     absl::AnyInvocable<void()> work, then;
   };
 
+  static std::string IdOf(const Pod& pod) { return absl::StrCat("pod-", pod.number); }
   Fate DrawFate();
 
   ArbiterRow& row_;
@@ -82,6 +85,15 @@ void ArbiterRow::Connection::RunAside(absl::AnyInvocable<void()> work,
 absl::StatusOr<std::string> ArbiterRow::Connection::Read() {
   if (outcome_ == Outcome::kFails) return absl::UnavailableError("the database does not answer");
   return row_.value_;
+}
+
+// The pod of a lost machine stays in the list for as long as it stays in its name.
+absl::StatusOr<std::vector<std::string>> ArbiterRow::Connection::ListPods() {
+  std::vector<std::string> ids;
+  for (const Pod& pod : world_.pods()) {
+    if (pod.listed) ids.push_back(IdOf(pod));
+  }
+  return ids;
 }
 
 absl::StatusOr<bool> ArbiterRow::Connection::CompareAndSet(std::string_view expected,

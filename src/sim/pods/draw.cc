@@ -88,6 +88,7 @@ class PodDrawing {
   void ChangeConfig();
   void TroubleArbiter();
   void CutFromArbiter();
+  void UseApiServer();
   void SetForeignValue() { Step("foreign-value").Time("for", {2000, 8000, 20000}); }
   void HoldGuards();
   void UsePartitions();
@@ -150,6 +151,9 @@ const std::vector<PodDrawing::Kind>& PodDrawing::Kinds() {
        Kind::kArbiter},
       {"foreign-value", "the arbiter holds another program's value", &D::SetForeignValue,
        Kind::kArbiterAndNoUser},
+      // This kind stays the last, and is never drawn by chance.
+      {"api-server", "the arbiter knows which pods have ended, and is away for minutes",
+       &D::UseApiServer, Kind::kArbiterAndNoUser},
   };
   return *kinds;
 }
@@ -161,7 +165,10 @@ PodDrawing::PodDrawing(uint64_t seed, const DrawOptions& options, const PodSetup
     kinds_.push_back(&kind);
     arbiter_ = arbiter_ || kind.needs_arbiter();
   }
-  if (!kinds_.empty()) return;
+  // The API server alone comes with the usual mix of faults.
+  const bool api_server_alone = kinds_.size() == 1 && kinds_[0] == &Kinds().back();
+  if (!kinds_.empty() && !api_server_alone) return;
+  if (kinds_.empty() && user_ == nullptr && seed % 4 == 3) kinds_.push_back(&Kinds().back());
   const auto named = [](std::string_view name) {
     return &*std::ranges::find(Kinds(), name,
                                [](const Kind& kind) -> std::string_view { return kind.name; });
@@ -177,7 +184,7 @@ PodDrawing::PodDrawing(uint64_t seed, const DrawOptions& options, const PodSetup
   }
   for (const size_t count = kinds_.size() + (large_ ? 1 : OneOf({1, 1, 2, 2, 3}));
        kinds_.size() < count;) {
-    const Kind& kind = Kinds()[rng_.Below(Kinds().size())];
+    const Kind& kind = Kinds()[rng_.Below(Kinds().size() - 1)];
     if (kind.Suits(arbiter_, user_ != nullptr) && !std::ranges::contains(kinds_, &kind))
       kinds_.push_back(&kind);
   }
@@ -331,6 +338,13 @@ void PodDrawing::CutFromArbiter() {
   Wait(0, OneOf({0, 3000}));
   Step(absl::StrCat("arbiter ", OneOf({"unreachable", "hangs"}), " oldest count=", all - cut))
       .Time("for", {16000, 30000});
+}
+
+// A long outage makes a run several times as costly.
+void PodDrawing::UseApiServer() {
+  Set("api-server", "on");
+  if (rng_.Chance(600)) return;
+  Step("arbiter unreachable all").Time("for", {large_ || rng_.Chance(900) ? 40000 : 240000});
 }
 
 void PodDrawing::MoveSlots() {

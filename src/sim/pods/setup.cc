@@ -17,7 +17,7 @@ constexpr char kPodKeys[] =
     "seed=NUMBER replicas=COUNT expect=COUNT arbiter=SWITCH named=SWITCH alike=SWITCH reuse=SWITCH"
     " proxied=COUNT name-lag=TIME start=TIME gained=TIME release=TIME wall=OFFSET latency=TIME"
     " jitter=TIME drift=COUNT partitions=COUNT guards=TIME metadata=SWITCH zones=COUNT"
-    " state=SWITCH faults=TEXT bootstrap=automatic|manual";
+    " state=SWITCH api-server=SWITCH faults=TEXT bootstrap=automatic|manual";
 constexpr char kWho[] = "all|all-but-one|any|controller|newest|oldest|voter count=COUNT";
 // A run lasts until its faults are over.
 constexpr absl::Duration kLongestPodTime = absl::Hours(1);
@@ -103,6 +103,7 @@ absl::StatusOr<PodSetup> ReadPodSetup(const std::string& line, PodSetup setup) {
   if (command.named().contains("bootstrap"))
     setup.manual = command.Named("bootstrap", "") == "manual";
   flag("arbiter", setup.arbiter);
+  flag("api-server", setup.api_server);
   flag("named", setup.named);
   flag("alike", setup.alike);
   flag("reuse", setup.reuse);
@@ -116,6 +117,8 @@ absl::StatusOr<PodSetup> ReadPodSetup(const std::string& line, PodSetup setup) {
   time("latency", setup.links.latency);
   time("jitter", setup.links.jitter);
   CLUSTERKIT_RETURN_IF_ERROR(status);
+  if (setup.api_server && !setup.arbiter)
+    return absl::InvalidArgumentError("api-server=on needs arbiter=on");
   return setup;
 }
 

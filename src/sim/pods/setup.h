@@ -28,6 +28,7 @@ struct PodSetup {
   int expect = 0;       // The pods that a bootstrap needs. Zero counts as one.
   bool manual = false;  // The pods wait for the operator's bootstrap.
   bool arbiter = false;
+  bool api_server = false;  // The arbiter also knows which pods have ended.
   bool named = false;  // Each application has a cluster name.
   bool alike = false;  // Both applications spell their seed alike, as in two namespaces.
   bool reuse = false;  // New pods get the addresses of former ones.

@@ -161,9 +161,11 @@ void PodStage::Probe() {
   result_.nodes = std::max(result_.nodes, world_.Living(0).size() + world_.Living(1).size());
 }
 
-// With an arbiter, a pod needs no other pod, and so no name that is true.
+// With an arbiter, a pod needs no other pod, and so no name that is true. But the API server must
+// have learned of each lost machine.
 Instant PodStage::CalmSince(const Application& app) const {
   return std::max({world_.CalmSince(app.number), app.shares.calm_since(),
+                   setup_.api_server ? world_.ListIsTrueSince(app.number) : Instant(),
                    setup_.arbiter ? app.row.well_since() : world_.NameIsTrueSince(app.number)});
 }
 

@@ -312,6 +312,12 @@ Instant PodWorld::CalmSince(int app) const {
   return since;
 }
 
+Instant PodWorld::ListIsTrueSince(int app) const {
+  if (names_[app].empty()) return {};
+  const Listing& last = names_[app].back();
+  return last.addresses.size() == living_[app].size() ? last.at : now();
+}
+
 Instant PodWorld::NameIsTrueSince(int app) const {
   if (names_[app].empty()) return {};
   const Listing& last = names_[app].back();

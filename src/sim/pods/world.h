@@ -119,6 +119,7 @@ class PodWorld final : private Machine::World, private Scheduler::Target {
   Instant CalmSince(int app) const;
   // From this time on each lookup returns exactly the living pods of the application.
   Instant NameIsTrueSince(int app) const;
+  Instant ListIsTrueSince(int app) const;  // The same at the API server, which has no cache.
 
   bool tracing() const { return tracing_; }
   void Trace(const Name& name, const std::string& text);
