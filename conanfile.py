@@ -14,9 +14,10 @@ from conan.tools.cmake import CMake, CMakeToolchain, cmake_layout  # type: ignor
 from conan.tools.files import copy, load  # type: ignore[import]
 from conan.tools.system.package_manager import Apt  # type: ignore[import]
 
-# These need all other components but rocksdb. Because they are named, a missing OpenSSL is an
-# error, and RocksDB is not taken just because it is installed.
-COMPONENTS = ["server", "client", "tls", "redis", "sim"]
+# These need all other components but rocksdb and postgres. Because they are named, a missing
+# OpenSSL is an error, and RocksDB is not taken just because it is installed.
+COMPONENTS = ["server", "client", "tls", "redis", "sim", "kubernetes"]
+OPTIONAL = {"rocksdb": "librocksdb-dev", "postgres": "libpq-dev"}  # With their Debian packages.
 DEBIAN_PACKAGES = ["pkg-config", "libabsl-dev", "libprotobuf-dev", "protobuf-compiler",
                    "libuv1-dev", "libssl-dev", "libcpp-httplib-dev", "nlohmann-json3-dev"]
 
@@ -28,8 +29,8 @@ class Clusterkit(ConanFile):  # type: ignore[misc]
     topics = ("cluster", "failover", "replication", "sharding")
     package_type = "static-library"
     settings = ("os", "arch", "compiler", "build_type")
-    options = {"with_rocksdb": [True, False]}
-    default_options = {"with_rocksdb": False}
+    options = {"with_rocksdb": [True, False], "with_postgres": [True, False]}
+    default_options = {"with_rocksdb": False, "with_postgres": False}
     exports_sources = ("CMakeLists.txt", "LICENSE", "cmake/*", "include/*", "proto/*", "src/*",
                        "tools/*")
     test_package_folder = "tests/conan"
@@ -41,8 +42,9 @@ class Clusterkit(ConanFile):  # type: ignore[misc]
             raise ConanException("CMakeLists.txt has no line project(clusterkit VERSION ...)")
         self.version = found[1]
 
-    def wants_rocksdb(self) -> bool:
-        return bool(self.options.get_safe("with_rocksdb"))  # type: ignore[attr-defined]
+    def options_taken(self) -> list[str]:
+        return [name for name in OPTIONAL
+                if self.options.get_safe(f"with_{name}")]  # type: ignore[attr-defined]
 
     def validate(self) -> None:
         if self.settings.get_safe("os") != "Linux":  # type: ignore[attr-defined]
@@ -51,14 +53,14 @@ class Clusterkit(ConanFile):  # type: ignore[misc]
 
     def system_requirements(self) -> None:
         # By default Conan only names the packages that are missing. Without apt it does nothing.
-        Apt(self).install(DEBIAN_PACKAGES + (["librocksdb-dev"] if self.wants_rocksdb() else []))
+        Apt(self).install(DEBIAN_PACKAGES + [OPTIONAL[name] for name in self.options_taken()])
 
     def layout(self) -> None:
         cmake_layout(self)
 
     def generate(self) -> None:
         toolchain = CMakeToolchain(self)
-        components = COMPONENTS + (["rocksdb"] if self.wants_rocksdb() else [])
+        components = COMPONENTS + self.options_taken()
         toolchain.cache_variables["CLUSTERKIT_COMPONENTS"] = ";".join(components)
         for option in ("BUILD_TESTS", "BUILD_EXAMPLES", "BUILD_BENCH", "TOP", "WERROR"):
             toolchain.cache_variables[f"CLUSTERKIT_{option}"] = False

@@ -1,6 +1,6 @@
 # What the component http stands on. Debian's cpp-httplib has a file for pkg-config, and the
-# library's own installation has one for CMake. Sets CLUSTERKIT_HAS_HTTP and
-# CLUSTERKIT_HTTPLIB_TARGET.
+# library's own installation has one for CMake. Sets CLUSTERKIT_HAS_HTTP,
+# CLUSTERKIT_HTTPLIB_TARGET and CLUSTERKIT_HTTPLIB_HAS_TLS.
 option(CLUSTERKIT_HTTP "The HTTP endpoint, if cpp-httplib and nlohmann-json are installed" ON)
 set(CLUSTERKIT_HAS_HTTP OFF)
 set(CLUSTERKIT_HTTPLIB_TARGET "")
@@ -23,6 +23,9 @@ if(CLUSTERKIT_HTTP AND nlohmann_json_FOUND)
 endif()
 if(CLUSTERKIT_HTTPLIB_TARGET)
   set(CLUSTERKIT_HAS_HTTP ON)
+  if(HTTPLIB_IS_USING_OPENSSL OR HTTPLIB_CFLAGS MATCHES CPPHTTPLIB_OPENSSL_SUPPORT)
+    set(CLUSTERKIT_HTTPLIB_HAS_TLS ON)
+  endif()
 else()
   message(STATUS "clusterkit is built without HTTP, which needs CLUSTERKIT_HTTP, "
     "libcpp-httplib-dev and nlohmann-json3-dev")

@@ -3,9 +3,9 @@
 
 option(CLUSTERKIT_INSTALL "Generate the install target" ${PROJECT_IS_TOP_LEVEL})
 
-# Everything a node on a real machine needs. The other three are asked for by name.
+# Everything a node on a real machine needs. The others are asked for by name.
 set(CLUSTERKIT_UMBRELLA ${CLUSTERKIT_COMPONENTS})
-list(REMOVE_ITEM CLUSTERKIT_UMBRELLA sim rocksdb client)
+list(REMOVE_ITEM CLUSTERKIT_UMBRELLA sim rocksdb client postgres kubernetes)
 add_library(clusterkit INTERFACE)
 add_library(clusterkit::clusterkit ALIAS clusterkit)
 foreach(component IN LISTS CLUSTERKIT_UMBRELLA)
@@ -102,6 +102,8 @@ set(pc_redis REQUIRES clusterkit-core
   PRIVATE clusterkit-node clusterkit-wire clusterkit-file clusterkit-uv)
 set(pc_sim REQUIRES clusterkit-service PRIVATE clusterkit-wire absl_str_format protobuf-lite)
 set(pc_rocksdb REQUIRES clusterkit-service rocksdb)
+set(pc_postgres REQUIRES clusterkit-node LIBS_PRIVATE -lpq)
+set(pc_kubernetes REQUIRES clusterkit-node PRIVATE clusterkit-file clusterkit-http clusterkit-tls)
 set(about_core "Cluster membership, failure detection and failover: the protocol")
 set(about_wire "clusterkit: the protobuf encoding of the cluster bus")
 set(about_node "clusterkit: a member of a cluster, for embedding")
@@ -116,6 +118,8 @@ set(about_server "clusterkit: such a service as a process")
 set(about_redis "clusterkit: watches clusters of Redis and Valkey")
 set(about_sim "clusterkit: many nodes in one process and virtual time")
 set(about_rocksdb "clusterkit: a state machine on RocksDB")
+set(about_postgres "clusterkit: a group's arbiter in PostgreSQL")
+set(about_kubernetes "clusterkit: a group's arbiter on the API server of Kubernetes")
 foreach(name IN LISTS CLUSTERKIT_COMPONENTS)
   set(component ${name})
   # The component of a process also installs the libraries that only processes need.

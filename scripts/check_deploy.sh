@@ -1,21 +1,16 @@
 #!/usr/bin/env bash
 # Checks examples/deploy. The manifests go to a kube-apiserver that is started on loopback, the
 # units to systemd-analyze, and the alerts to promtool. No cluster of yours is contacted.
-#
-#   scripts/check_deploy.sh          checks the files
-#   scripts/check_deploy.sh BIN      also runs the group of deployment.yaml and of quota.service in
-#                                    network namespaces, which needs root and PostgreSQL. The folder
-#                                    BIN has quota_service and clusterkit-ctl.
+# tests/kubernetes/run.sh runs the files.
 #
 # Programs that are not in PATH are put into ~/.cache/clusterkit: kube-apiserver and etcd by
 # micromamba, and promtool by apt-get. If one is still missing, the check that needs it fails.
 set -euo pipefail
 case ${1:-} in -h | --help) exec sed -n '1d; /^#/!q; s/^# \{0,1\}//p' "$0" ;; esac
-if [[ $# -gt 1 || ($# -eq 1 && ! -x $1/quota_service) ]]; then
-  echo "check_deploy: the only argument is a folder that has quota_service: see --help" >&2
+if [[ $# -gt 0 ]]; then
+  echo "check_deploy: there are no arguments: see --help" >&2
   exit 2
 fi
-bin=${1:+$(realpath "$1")}
 cd "$(dirname "$0")/.."
 
 cache=${XDG_CACHE_HOME:-$HOME/.cache}/clusterkit
@@ -38,9 +33,4 @@ if ! has promtool && has apt-get; then
   unpack_promtool || echo "check_deploy: promtool was not unpacked; try apt-get update" >&2
 fi
 
-status=0
-python3 -B tests/examples/test_deploy_files.py -v || status=1
-if [[ -n $bin ]]; then
-  EXAMPLES_BIN=$bin python3 -B tests/examples/test_deployed_group.py -v || status=1
-fi
-exit "$status"
+python3 -B tests/examples/test_deploy_files.py -v

@@ -39,6 +39,8 @@ ALLOWED: Dict[str, Set[str]] = {
     "adapters/redis": VALUES | {"port", "node/runtime", "adapters/os", "adapters/file",
                                 "adapters/uv"},
     "adapters/rocksdb": VALUES | {"adapters/os", "service"},
+    "adapters/postgres": VALUES | {"adapters/os", "group"},
+    "adapters/kubernetes": VALUES | {"adapters/file", "group"},
     "admin/overview": VALUES | {"metadata"},
     "admin/commands": VALUES | {"controller", "admin/overview"},
     "admin/http": VALUES | {"adapters/os"},

@@ -24,7 +24,7 @@ test=(catch2 libbenchmark-dev redis-server spin python3-redis python3-yaml iprou
       python3-prometheus-client curl git)
 extra=(clang-22 libclang-rt-22-dev clang-format-22 clang-tidy-22 llvm-22 flake8 mypy shellcheck
        gcovr doxygen graphviz mscgen chromium dpkg-dev file libgrpc++-dev protobuf-compiler-grpc
-       nftables e2fsprogs postgresql libpq-dev)
+       nftables e2fsprogs postgresql libpq-dev pgbouncer)
 
 case "${1:-}" in
   "") wanted=("${build[@]}" "${demo[@]}" "${test[@]}") ;;

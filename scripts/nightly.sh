@@ -16,12 +16,12 @@ case ${1:-} in -h | --help) exec sed -n '1d; /^#/!q; s/^# \{0,1\}//p' "$0" ;; es
 cd "$(dirname "$0")/.."
 
 cuts=300 storm=300 asan=--asan tsan=() mutants=() models=--all fixed=250-499 judged=()
-lint_cache=("XDG_CACHE_HOME=$PWD/build/nightly/cache") newest=() rounds=()
+lint_cache=("XDG_CACHE_HOME=$PWD/build/nightly/cache") newest=() rounds=() outage=600
 if [[ ${1:-} == --short ]]; then
   set -- 5 80 1
   cuts=10 storm=20 asan=--asan-library tsan=(-R '^(server_test|example_sharded_rocksdb)$')
   mutants=(--sample 4) models=--changed fixed=250-269 judged=(--no-coverage) lint_cache=()
-  rounds=(storm kill@controller)
+  rounds=(storm kill@controller) outage=60
   newest=(--target {contract,sim_contract,server,client,custom_transport,wire}_test
           {service_unit,rocks_store}_test)
 fi
@@ -94,8 +94,9 @@ stage "faults against real processes: seed $first" logged nemesis \
   python3 -B tests/process/nemesis/run.py --seed "$first" --bin "$bin" --out "$out" "${rounds[@]}"
 stage "$cuts power cuts of real processes: seed $first" logged power \
   python3 -B tests/process/power/run.py --cuts "$cuts" --seed "$first" --bin "$bin" --out "$out"
-stage "deployment: the files, and a group that runs by them" \
-  logged deploy scripts/check_deploy.sh "$bin"
+stage "deployment: the files" logged deploy scripts/check_deploy.sh
+stage "deployment: a real Kubernetes, and a real systemd" \
+  logged kubernetes env OUTAGE_SECONDS="$outage" tests/kubernetes/run.sh "$bin"
 stage "each system call of a start fails in turn" logged failing-calls \
   env CLUSTERKIT_FAIL_EACH_CALL=1 "$bin/host_test" "each call of*"
 

@@ -83,6 +83,21 @@ clusterkit_library(rocksdb
   FOLDERS adapters/rocksdb
   PUBLIC clusterkit_service ${CLUSTERKIT_ROCKSDB_TARGET})
 
+clusterkit_library(postgres
+  FOLDERS adapters/postgres
+  PUBLIC clusterkit_node
+  PRIVATE PkgConfig::LIBPQ Threads::Threads)
+
+clusterkit_library(kubernetes
+  FOLDERS adapters/kubernetes
+  PUBLIC clusterkit_node
+  PRIVATE clusterkit_file ${CLUSTERKIT_HTTPLIB_TARGET} OpenSSL::SSL
+    $<BUILD_INTERFACE:nlohmann_json::nlohmann_json>)
+if(TARGET clusterkit_kubernetes)
+  # cpp-httplib throws, also in a project that does not. A member catches what its arbiter throws.
+  target_compile_options(clusterkit_kubernetes PRIVATE -fexceptions)
+endif()
+
 # --- For operators --------------------------------------------------------------------------------
 
 if("http" IN_LIST CLUSTERKIT_COMPONENTS)

@@ -20,10 +20,10 @@
 #include <thread>
 #include <vector>
 
-#include "../postgres_arbiter/postgres_arbiter.h"
 #include "absl/cleanup/cleanup.h"
 #include "absl/strings/str_cat.h"
 #include "absl/strings/strip.h"
+#include "clusterkit/postgres/arbiter.h"
 #include "clusterkit/server/group.h"
 #include "clusterkit/tls/environment.h"
 #include "http_api.h"
@@ -85,7 +85,7 @@ int main(int argc, char** argv) {
   options->worker = &quotas;
   // The names NAME and quota.NAME have one row, so a rollout between them begins no second group.
   const auto name = absl::StripPrefix(server.cluster_name, "quota.");
-  options->arbiter = std::make_shared<PostgresArbiter>(database, absl::StrCat("quota ", name));
+  options->arbiter = clusterkit::postgres::MakeArbiter(database, absl::StrCat("quota ", name));
   // A caller that asks Client::OwnerOf learns this port, and can go straight to the owner.
   server.node.details.metadata["api-port"] = absl::StrCat(*api_port);
   server.security = tls->nodes.get();

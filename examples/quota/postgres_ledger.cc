@@ -25,8 +25,8 @@ constexpr char kSave[] = R"(
 PostgresLedger::PostgresLedger(const std::string& database) {
   for (size_t i = 0; i < kConnections; ++i) connections_.emplace_back(database, kCreateUsage);
   // Otherwise the first requests of a new member would wait for their connections.
-  for (PostgresConnection& connection : connections_) {
-    if (!connection.Query("SELECT FROM quota_usage LIMIT 0", {}).ok()) break;
+  for (clusterkit::postgres::Connection& connection : connections_) {
+    if (!connection.Query("SELECT FROM quota_usage LIMIT 0").ok()) break;
   }
 }
 
@@ -42,16 +42,11 @@ absl::Status PostgresLedger::Save(const std::string& tenant, uint64_t token, int
 
 absl::StatusOr<int64_t> PostgresLedger::Run(const char* sql,
                                             const std::vector<std::string>& parameters) {
-  // libpq would end the name at a zero byte, and two owners would then share one row.
-  if (parameters[0].find('\0') != std::string::npos)
-    return absl::InvalidArgumentError("the name of a tenant must have no zero byte");
   const size_t number = std::hash<std::string>()(parameters[0]) % kConnections;
   const std::lock_guard lock(mutexes_[number]);
   const auto rows = connections_[number].Query(sql, parameters);
-  if (absl::IsInvalidArgument(rows.status())) return rows.status();
-  if (!rows.ok()) return absl::UnknownError(rows.status().message());
+  if (!rows.ok()) return rows.status();
   int64_t used = 0;
-  if (PQntuples(rows->get()) == 1 && absl::SimpleAtoi(PQgetvalue(rows->get(), 0, 0), &used))
-    return used;
+  if (rows->size() == 1 && absl::SimpleAtoi(rows->front().front(), &used)) return used;
   return absl::UnavailableError("the tenant's row has another token, or another count");
 }

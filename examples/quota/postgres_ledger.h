@@ -8,13 +8,13 @@
 #include <string>
 #include <vector>
 
-#include "../postgres_arbiter/postgres_connection.h"
+#include "clusterkit/postgres/connection.h"
 #include "ledger.h"
 
 // Creates the table `quota_usage` if that is missing.
 class PostgresLedger final : public Ledger {
  public:
-  // `database` is as for a PostgresConnection. If it cannot be reached, the requests try again.
+  // `database` is as for a postgres::Connection. If it is not reached, the requests try again.
   explicit PostgresLedger(const std::string& database);
 
   absl::StatusOr<int64_t> FenceAndLoad(const std::string& tenant, uint64_t token) override;
@@ -28,7 +28,7 @@ class PostgresLedger final : public Ledger {
   absl::StatusOr<int64_t> Run(const char* sql, const std::vector<std::string>& parameters);
 
   std::array<std::mutex, kConnections> mutexes_;  // Each guards one connection.
-  std::vector<PostgresConnection> connections_;
+  std::vector<clusterkit::postgres::Connection> connections_;
 };
 
 #endif  // CLUSTERKIT_EXAMPLES_QUOTA_POSTGRES_LEDGER_H_

@@ -7,6 +7,7 @@
 //
 // Callers are admitted from this machine, or with --open-clients from all. The chat port has no
 // TLS. CLUSTER_PEM and CLIENT_PEM name the files for the library's ports: see docs/security.md.
+// In a pod, ARBITER_CONFIG_MAP names the group's arbiter: see docs/deploying_a_group.md.
 
 // Asio 1.22 does not know that clang has coroutines, and uses std::exchange without its header.
 #define ASIO_HAS_CO_AWAIT 1
@@ -21,10 +22,12 @@
 #include <asio/use_awaitable.hpp>
 #include <asio/write.hpp>
 #include <chrono>
+#include <cstdlib>
 #include <iostream>
 #include <memory>
 #include <string>
 
+#include "clusterkit/kubernetes/arbiter.h"
 #include "clusterkit/server/group.h"
 #include "clusterkit/tls/environment.h"
 #include "rooms.h"
@@ -104,10 +107,16 @@ int main(int argc, char** argv) try {
   if (!tls.ok()) return Fail(tls.status(), 1);
   server.security = tls->nodes.get();
   server.client_security = tls->clients.get();
+  if (const char* const config_map = std::getenv("ARBITER_CONFIG_MAP")) {
+    const auto arbiter = clusterkit::kubernetes::MakeArbiter({.config_map = config_map});
+    if (!arbiter.ok()) return Fail(arbiter.status(), 1);
+    options->arbiter = *arbiter;
+  }
 
   asio::io_context io(1);
+  const tcp family = server.host.contains(':') ? tcp::v6() : tcp::v4();
   const auto addresses =
-      tcp::resolver(io).resolve(server.listen_host.value_or(server.host),
+      tcp::resolver(io).resolve(family, server.listen_host.value_or(server.host),
                                 std::to_string(server.port + 1000), tcp::resolver::passive);
   tcp::acceptor acceptor(io, *addresses.begin());
 

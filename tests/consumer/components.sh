@@ -32,7 +32,7 @@ for component in node wire file uv tls service server redis sim umbrella; do
 done
 step "the components of release 0.1 suffice" configure app "$work/old" -DCMAKE_PREFIX_PATH="$prefix"
 step "also for pkg-config" pkg-config --exists --print-errors clusterkit clusterkit-server
-for component in client rocksdb tools; do
+for component in client rocksdb postgres kubernetes tools; do
   install_component "$build" "$prefix" "$component"
 done
 step "install the whole" cmake --install "$build" --prefix "$work/whole"

@@ -28,7 +28,7 @@ if(TARGET clusterkit-ctl)
     list(APPEND for_operators group_operation watching deploy deployed workers)
   endif()
   if(CLUSTERKIT_HAS_HTTP AND TARGET rooms)
-    list(APPEND for_operators rooms)
+    list(APPEND for_operators rooms kubernetes_arbiter)
   endif()
   foreach(subject IN LISTS for_operators)
     add_test(NAME example_${subject}
@@ -37,7 +37,7 @@ if(TARGET clusterkit-ctl)
       ENVIRONMENT EXAMPLES_BIN=$<TARGET_FILE_DIR:hello_cluster>)
   endforeach()
   if(CLUSTERKIT_HAS_HTTP AND TARGET postgres_worker)
-    foreach(subject postgres_arbiter quota)
+    foreach(subject postgres_arbiter postgres_setups quota)
       add_test(NAME example_${subject}
         COMMAND ${Python3_EXECUTABLE} -B ${CMAKE_CURRENT_SOURCE_DIR}/test_${subject}.py)
       set_tests_properties(example_${subject} PROPERTIES LABELS examples TIMEOUT 600

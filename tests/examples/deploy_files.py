@@ -1,5 +1,6 @@
 """Reads the files of examples/deploy."""
 
+import json
 import re
 import shutil
 
@@ -11,6 +12,7 @@ except ImportError:
     yaml = None
 
 DEPLOY = ROOT / "examples/deploy"
+GROUP, SERVICE = "group/base/deployment.yaml", "service/base/statefulset.yaml"
 
 
 def program(name, origin):
@@ -38,12 +40,13 @@ def lines_of(path):
             if line and not line.startswith("#")]
 
 
-def stage(name):
-    """The last instruction of each kind in a stage of the Dockerfile."""
-    stages = re.split(r"(?m)^(?=FROM )", "\n".join(lines_of(DEPLOY / "Dockerfile")))
-    text, = (text for text in stages if re.match(rf"FROM \S+ AS {name}\n", text))
-    return dict(line.split(None, 1) for line in text.splitlines())
+def image():
+    """The last instruction of each kind in the Dockerfile."""
+    return dict(line.split(None, 1) for line in lines_of(DEPLOY / "Dockerfile"))
 
 
-def alerts():
-    return [rule for group in documents("group_alerts.yml")[0]["groups"] for rule in group["rules"]]
+def default_program():
+    """The program that the image's entry point leads to, unless the build names another."""
+    steps = "\n".join(lines_of(DEPLOY / "Dockerfile"))
+    assert f"ln -s $PROGRAM /build/bin/{json.loads(image()['ENTRYPOINT'])[0]}" in steps
+    return re.search(r"ARG PROGRAM=(\w+)", steps)[1]

@@ -1,5 +1,6 @@
 """A PostgreSQL server in a temporary folder, which listens only on a socket in that folder."""
 
+import contextlib
 import os
 import pathlib
 import shutil
@@ -7,7 +8,7 @@ import signal
 import subprocess
 import tempfile
 import time
-from typing import Optional
+from typing import Iterator, Optional
 
 from programs import kvtools
 
@@ -19,11 +20,16 @@ def find_programs() -> Optional[pathlib.Path]:
     return pathlib.Path(found).resolve().parent if found else None
 
 
+def find_pooler() -> str:
+    return shutil.which("pgbouncer") or "/usr/sbin/pgbouncer"
+
+
 class PostgresServer:
     """A context manager. `url` names the database."""
 
-    def __init__(self, programs: pathlib.Path) -> None:
-        self._programs = programs
+    def __init__(self, programs: pathlib.Path,
+                 standby_of: Optional["PostgresServer"] = None) -> None:
+        self._programs, self._primary = programs, standby_of
         self._folder = tempfile.mkdtemp(prefix="clusterkit-postgres-")
         self._user = "nobody" if os.geteuid() == 0 else None  # The server refuses to run as root.
         self._process: Optional[subprocess.Popen[bytes]] = None
@@ -33,9 +39,12 @@ class PostgresServer:
         try:
             if self._user:
                 shutil.chown(self._folder, self._user)
-            subprocess.run([self._programs / "initdb", "--no-sync", "--auth=trust", "--no-locale",
-                            "--encoding=UTF8", "--username=postgres", "data"],
-                           cwd=self._folder, user=self._user,
+            make = [self._programs / "initdb", "--auth=trust", "--no-locale", "--encoding=UTF8",
+                    "--username=postgres"]
+            if self._primary:
+                make = [self._programs / "pg_basebackup", "--write-recovery-conf",
+                        "--checkpoint=fast", f"--dbname={self._primary.url}"]
+            subprocess.run([*make, "--no-sync", "--pgdata=data"], cwd=self._folder, user=self._user,
                            stdout=subprocess.DEVNULL, check=True)
             self.start()
         except BaseException:
@@ -77,6 +86,24 @@ class PostgresServer:
             except (FileNotFoundError, ProcessLookupError):
                 continue  # It has ended meanwhile.
 
-    def sql(self, statement: str) -> str:
-        return subprocess.run([self._programs / "psql", "-XAtq", "-d", self.url, "-c", statement],
+    @contextlib.contextmanager
+    def pooler(self) -> Iterator[str]:
+        """Runs PgBouncer with one session, in transaction mode. Yields the URL."""
+        pathlib.Path(self._folder, "users").write_text('"postgres" ""\n')
+        pathlib.Path(self._folder, "pool.ini").write_text(
+            f"[databases]\n* = host={self._folder} port=5432\n[pgbouncer]\nlisten_port = 6432\n"
+            f"unix_socket_dir = {self._folder}\nauth_type = trust\nauth_file = users\n"
+            "pool_mode = transaction\ndefault_pool_size = 1\n")
+        with kvtools.spawn([find_pooler(), "--quiet", "pool.ini"], cwd=self._folder,
+                           user=self._user) as process:
+            try:
+                kvtools.wait_until(pathlib.Path(self._folder, ".s.PGSQL.6432").exists, 60,
+                                   "PgBouncer listens")
+                yield self.url.replace("port=5432", "port=6432")
+            finally:
+                process.kill()
+
+    def sql(self, statement: str, url: Optional[str] = None) -> str:
+        return subprocess.run([self._programs / "psql", "-XAtq", "-d", url or self.url, "-c",
+                               statement],
                               check=True, stdout=subprocess.PIPE, text=True).stdout.strip()

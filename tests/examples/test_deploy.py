@@ -4,10 +4,9 @@
 The command lines of the unit and of the StatefulSet start real clusters, at free ports of this
 machine. So each of their flags is accepted, and is used by a test. test_deployed.py runs them
 unchanged, for which it needs root. Of the group's files, only what must agree between them is
-checked here; scripts/check_deploy.sh runs them.
+checked here; tests/kubernetes runs them.
 """
 
-import json
 import os
 import re
 import shutil
@@ -15,7 +14,8 @@ import subprocess
 import unittest
 from unittest import mock
 
-from deploy_files import DEPLOY, documents, lines_of, specs, stage, yaml
+from deploy_files import (DEPLOY, GROUP, SERVICE, default_program, documents, image, lines_of,
+                          specs, yaml)
 from operated_service import OperatedTest, get, make_certificate
 from programs import ROOT, free_ports, path_of
 
@@ -65,11 +65,13 @@ class Deploy(OperatedTest):
     @unittest.skipUnless(yaml, "python3-yaml is missing")
     def test_the_arguments_of_the_stateful_set_found_a_cluster_that_passes_its_probes(self):
         specs = {document["kind"]: document["spec"]
-                 for document in yaml.safe_load_all((DEPLOY / "statefulset.yaml").read_text())}
+                 for document in yaml.safe_load_all((DEPLOY / SERVICE).read_text())}
         service, pods = specs["Service"], specs["StatefulSet"]
         self.assertEqual((service["clusterIP"], service["publishNotReadyAddresses"]),
                          ("None", True))
         self.assertEqual(pods["podManagementPolicy"], "Parallel")
+        self.assertEqual(pods["updateStrategy"], {"type": "OnDelete"})
+        self.assertTrue(pods["template"]["spec"]["shareProcessNamespace"])
         self.assertEqual(service["selector"], pods["template"]["metadata"]["labels"])
         container, = pods["template"]["spec"]["containers"]
         self.assertEqual(pods["replicas"], 3)  # A bootstrap by a DNS name expects so many.
@@ -81,7 +83,7 @@ class Deploy(OperatedTest):
         def arguments_of(port, seeds, directory):
             # No name has three addresses here, so the seeds are written out.
             text = " ".join(container["args"]).replace(
-                f"{pods['serviceName']}.$(NAMESPACE).svc.cluster.local:7000", seeds)
+                f"{pods['serviceName']}.$(NAMESPACE).svc.cluster.local.:7000", seeds)
             self.assertIn(f"--seeds={seeds} ", text)
             return (text.replace("$(POD_IP):7000", f"127.0.0.1:{port}")
                     .replace("$(ZONE)", "").replace("=*", "=127.0.0.1")
@@ -93,14 +95,13 @@ class Deploy(OperatedTest):
         steps = [line.split(None, 1) for line in lines_of(DEPLOY / "Dockerfile")]
         for words in (rest.split() for step, rest in steps if step == "COPY"):
             if not words[0].startswith("--from"):
-                self.assertEqual([name for name in words[:-1] if not (ROOT / name).exists()], [])
+                self.assertTrue((ROOT / words[0].replace("$CLUSTERKIT", ".")).exists(), words)
         runs = " ".join(rest for step, rest in steps if step == "RUN")
         for option in re.findall(r"-D(CLUSTERKIT_\w+)", runs):
             self.assertIn(f"option({option} ", (ROOT / "CMakeLists.txt").read_text())
-        last = dict(steps)
-        command = json.loads(last["ENTRYPOINT"]) + json.loads(last["CMD"])
-        self.assertIn(f"--target {command[0]} ", runs)
-        self.assertEqual(self.run_to_end(*command).returncode, 0)
+        self.assertIn("--target $PROGRAM clusterkit-ctl ", runs)
+        self.assertEqual(image()["CMD"], '["--help"]')
+        self.assertEqual(self.run_to_end(default_program(), "--help").returncode, 0)
 
 
 @unittest.skipUnless(yaml, "python3-yaml is missing")
@@ -108,33 +109,32 @@ class FilesOfAGroup(unittest.TestCase):
     """Mistakes that Kubernetes would accept."""
 
     def setUp(self):
-        self.template = specs("deployment.yaml", "Deployment")["quota"]["template"]
+        self.template = specs(GROUP, "Deployment")["rooms"]["template"]
         self.container, = self.template["spec"]["containers"]
         self.flags = dict(word.split("=") for word in self.container["args"][1:])
         self.ports = {port["name"]: port["containerPort"] for port in self.container["ports"]}
 
     def test_all_objects_select_the_pods(self):
-        for document in documents("deployment.yaml"):
+        for document in documents(GROUP):
             selector = document["spec"].get("selector") or document["spec"]["podSelector"]
             self.assertEqual(selector.get("matchLabels", selector),
                              self.template["metadata"]["labels"], document["kind"])
 
     def test_the_seed_lists_all_pods_and_callers_get_the_ready_ones(self):
-        services = specs("deployment.yaml", "Service")
+        services = specs(GROUP, "Service")
         seed = services.pop(self.flags["--seeds"].partition(".")[0])
         self.assertEqual((seed["clusterIP"], seed["publishNotReadyAddresses"]), ("None", True))
         self.assertNotIn("--expect", self.flags)
-        self.assertNotIn("publishNotReadyAddresses", services["quota"])
+        self.assertNotIn("publishNotReadyAddresses", services["rooms"])
 
     def test_the_named_ports_are_those_of_the_command_line(self):
         own = int(self.container["args"][0].rpartition(":")[2])
         self.assertEqual(self.ports, {"client": own, "bus": own + 10000,
                                       "http": int(self.flags["--http-port"]),
-                                      "api": int(self.flags["--api-port"])})
-        self.assertEqual(set(map(int, stage("quota")["EXPOSE"].split())), set(self.ports.values()))
+                                      "chat": own + 1000})
 
     def test_only_the_ports_with_tls_are_open_to_all(self):
-        rules = specs("deployment.yaml", "NetworkPolicy")["quota"]["ingress"]
+        rules = specs(GROUP, "NetworkPolicy")["rooms"]["ingress"]
         self.assertEqual({port["port"] for rule in rules for port in rule["ports"]},
                          set(self.ports))
         self.assertEqual({port["port"] for rule in rules if not rule.get("from")
@@ -150,21 +150,39 @@ class FilesOfAGroup(unittest.TestCase):
         self.assertLess(pause + self.container["readinessProbe"]["periodSeconds"],
                         wait_in_a_rollout)
 
-    def test_the_image_has_the_program_and_the_user_of_the_pods(self):
-        image, context = stage("quota"), self.template["spec"]["securityContext"]
-        name, = json.loads(image["ENTRYPOINT"])
-        self.assertIn(f"--target {name} clusterkit-ctl", stage("quota-build")["RUN"])
-        self.assertIn(f"add_executable({name} ",
-                      (ROOT / "examples/quota/CMakeLists.txt").read_text())
-        self.assertEqual(image["USER"], f"{context['runAsUser']}:{context['runAsGroup']}")
+    def test_the_pods_have_the_user_of_the_image_and_get_each_signal(self):
+        context = self.template["spec"]["securityContext"]
+        self.assertEqual(image()["USER"], f"{context['runAsUser']}:{context['runAsGroup']}")
+        self.assertTrue(self.template["spec"]["shareProcessNamespace"])
 
-    def test_prometheus_scrapes_the_http_port_of_all_pods_under_the_job_of_the_alerts(self):
-        job, = documents("prometheus.yml")[0]["scrape_configs"]
-        name = self.flags["--seeds"].replace("$(NAMESPACE)", "default").rpartition(":")[0]
-        self.assertEqual({(*source["names"], source["port"]) for source in job["dns_sd_configs"]},
-                         {(name, self.ports["http"])})
-        self.assertEqual(set(re.findall(r'job="(\w+)"', (DEPLOY / "group_alerts.yml").read_text())),
-                         {job["job_name"]})
+    def test_the_role_covers_the_config_map_that_the_members_use(self):
+        objects = {one["kind"]: one for one in documents("group/base/arbiter.yaml")}
+        name = objects["ConfigMap"]["metadata"]["name"]
+        self.assertNotIn("data", objects["ConfigMap"])
+        self.assertIn({"name": "ARBITER_CONFIG_MAP", "value": name}, self.container["env"])
+        self.assertEqual(objects["Role"]["rules"][0]["resourceNames"], [name])
+        self.assertEqual(objects["RoleBinding"]["subjects"][0]["name"],
+                         self.template["spec"]["serviceAccountName"])
+
+
+@unittest.skipUnless(yaml, "python3-yaml is missing")
+class Monitoring(unittest.TestCase):
+    def test_both_ways_scrape_the_http_port_of_all_pods_under_the_job_of_the_alerts(self):
+        for folder, manifest in (("group/monitoring", GROUP), ("service/monitoring", SERVICE)):
+            template = documents(manifest)[-1]["spec"]["template"]
+            labels, (container,) = template["metadata"]["labels"], template["spec"]["containers"]
+            flags = dict(word.split("=") for word in container["args"][1:])
+            seed = flags["--seeds"].replace("$(NAMESPACE)", "default").partition(".:")[0]
+            job, = documents(f"{folder}/prometheus.yml")[0]["scrape_configs"]
+            self.assertEqual({(*source["names"], source["port"])
+                              for source in job["dns_sd_configs"]},
+                             {(seed, int(flags["--http-port"]))})
+            monitor = documents(f"{folder}/pod_monitor.yaml")[0]["spec"]
+            self.assertEqual(monitor["selector"]["matchLabels"], labels)
+            self.assertIn({"name": monitor["podMetricsEndpoints"][0]["port"],
+                           "containerPort": int(flags["--http-port"])}, container["ports"])
+            jobs = set(re.findall(r'job="(\w+)"', (DEPLOY / folder / "rules.yaml").read_text()))
+            self.assertEqual((jobs, jobs), ({job["job_name"]}, {labels[monitor["jobLabel"]]}))
 
 
 if __name__ == "__main__":

@@ -12,7 +12,7 @@ import tempfile
 import unittest
 
 from api_server import ApiServer
-from deploy_files import DEPLOY, documents, program
+from deploy_files import DEPLOY, GROUP, SERVICE, documents, program
 from programs import ExampleTest
 
 
@@ -64,18 +64,21 @@ class Manifests(unittest.TestCase):
             self.assert_accepted(document, self.namespace)
 
     def test_a_restricted_namespace_takes_the_deployment_and_its_pod(self):
-        self.apply("deployment.yaml")
+        for document in documents("group/base/arbiter.yaml"):
+            self.assert_accepted(document, self.namespace)
+        self.apply(GROUP)
 
     def test_a_restricted_namespace_takes_the_stateful_set_and_its_pod(self):
-        self.apply("statefulset.yaml")
+        self.apply(SERVICE)
 
     def test_a_pod_that_keeps_its_capabilities_is_refused(self):
-        pod = pod_of(documents("deployment.yaml")[-1])
+        pod = pod_of(documents(GROUP)[-1])
+        del pod["spec"]["serviceAccountName"]
         del pod["spec"]["containers"][0]["securityContext"]["capabilities"]
         self.assert_refused(pod, 403, "unrestricted capabilities")
 
     def test_a_misspelled_field_is_refused(self):
-        service = documents("deployment.yaml")[0]
+        service = documents(GROUP)[0]
         service["spec"]["publishNotReadyAdresses"] = service["spec"].pop("publishNotReadyAddresses")
         self.assert_refused(service, 400, "publishNotReadyAdresses")
 
@@ -130,38 +133,25 @@ class Units(FilesTest):
 
 class Alerts(FilesTest):
     def check(self, words, name, pattern, mistake):
-        command = [program("promtool", "the package prometheus"), *words.split()]
-        status, said = self.judge(*command)
-        self.assertEqual(status, 0, said)
-        self.edit(name, pattern, mistake)
-        self.assertNotEqual(self.judge(*command)[0], 0)
+        """Runs promtool in the folder of each job, and again with a mistake in the file `name`."""
+        for job in ("group", "service"):
+            folder = f"{job}/monitoring"
+            make = re.search(r"#   (sed .*)", (DEPLOY / folder / "prometheus.yml").read_text())[1]
+            tool = program("promtool", "the package prometheus")
+            command = ["sh", "-ec", f"cd {folder}; {make}; {tool} {words}"]
+            status, said = self.judge(*command)
+            self.assertEqual(status, 0, said)
+            self.edit(f"{folder}/{name}", pattern, mistake)
+            self.assertNotEqual(self.judge(*command)[0], 0)
 
     def test_the_rules_are_valid(self):
-        self.check("check rules group_alerts.yml", "group_alerts.yml", r"absent\(", "missing(")
+        self.check("check rules alerts.yml", "rules.yaml", r"absent\(", "missing(")
 
     def test_the_scrape_configuration_is_valid(self):
         self.check("check config prometheus.yml", "prometheus.yml", ", port: 7002", "")
 
     def test_the_rules_fire_when_their_tests_say(self):
-        self.check("test rules group_alerts_test.yml", "group_alerts.yml", "min by", "max by")
-
-    def test_the_rules_of_the_service_are_valid(self):
-        self.check("check rules service_alerts.yml", "service_alerts.yml", r"absent\(", "missing(")
-
-    def test_the_scrape_configuration_of_the_service_is_valid(self):
-        name = "service_prometheus.yml"
-        self.check(f"check config {name}", name, ", port: 7002", "")
-
-    def test_the_rules_of_the_service_fire_when_their_tests_say(self):
-        self.check("test rules service_alerts_test.yml", "service_alerts.yml", "max by", "min by")
-
-    def test_the_rules_of_the_service_use_its_job_and_metrics_that_a_server_has(self):
-        rules = (DEPLOY / "service_alerts.yml").read_text()
-        job, = documents("service_prometheus.yml")[0]["scrape_configs"]
-        self.assertEqual(set(re.findall(r'job="(\w+)"', rules)), {job["job_name"]})
-        exporter = (DEPLOY.parents[1] / "src/process/status_metrics.cc").read_text()
-        self.assertLessEqual(set(re.findall(r"clusterkit_\w+", rules)),
-                             set(re.findall(r'"(clusterkit_\w+)"', exporter)))
+        self.check("test rules rules_test.yml", "rules.yaml", "min by", "max by")
 
 
 if __name__ == "__main__":

@@ -6,7 +6,6 @@ Only the folders move below the test's directory.
 """
 
 import contextlib
-import json
 import os
 import re
 import socket
@@ -15,7 +14,7 @@ import subprocess
 import sys
 import unittest
 
-from deploy_files import DEPLOY, lines_of, yaml
+from deploy_files import DEPLOY, default_program, lines_of, yaml
 from line_clients import Client
 from operated_service import OperatedTest, make_certificate
 from programs import ROOT, kvtools, path_of
@@ -41,7 +40,7 @@ def tls_with(pem):
 def image():
     """The entry point and the variables of the Dockerfile."""
     steps = dict(line.split(None, 1) for line in lines_of(DEPLOY / "Dockerfile"))
-    return (json.loads(steps["ENTRYPOINT"]),
+    return ([default_program()],
             dict(pair.split("=") for pair in steps.get("ENV", "").split()))
 
 
@@ -189,7 +188,7 @@ class Deployed(OperatedTest):
 
     def run_pods(self):
         pods, = (document["spec"] for document in
-                 yaml.safe_load_all((DEPLOY / "statefulset.yaml").read_text())
+                 yaml.safe_load_all((DEPLOY / "service/base/statefulset.yaml").read_text())
                  if document["kind"] == "StatefulSet")
         container, = pods["template"]["spec"]["containers"]
         variables = {one["name"]: one["value"] for one in container["env"] if "value" in one}

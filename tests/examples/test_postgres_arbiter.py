@@ -108,6 +108,8 @@ class Arbitrated(OperatedTest):
     def test_four_of_five_members_die(self):
         self.add(*self.ports)
         self.settled(*self.ports)
+        sessions = "SELECT count(*) FROM pg_stat_activity WHERE backend_type = 'client backend'"
+        wait_until(lambda: self.server.sql(sessions) == "1", 60, "no member keeps a session")
         for port in self.ports[:4]:
             self.programs[port].kill()
         self.owned_by(self.ports[4])

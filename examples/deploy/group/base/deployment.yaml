@@ -1,21 +1,13 @@
-# A group of three members of examples/quota, from the target `quota` of the Dockerfile. It needs
-# Kubernetes 1.30 or newer. docs/deploying_a_group.md explains this file.
-#
-#   kubectl create secret generic quota-tls --from-file=cluster.pem --from-file=clients.pem
-#   kubectl create secret generic quota-database --from-literal=url=postgresql://user:secret@host/db
-#   kubectl apply -f deployment.yaml
-#   kubectl exec deploy/quota -- clusterkit-ctl 7000 status
-
 # The members find each other by this name.
 apiVersion: v1
 kind: Service
 metadata:
-  name: quota-members
+  name: rooms-members
 spec:
   clusterIP: None
   # A pod becomes ready by joining, for which the others must find it.
   publishNotReadyAddresses: true
-  selector: {app: quota}
+  selector: {app: rooms}
   ports:
     - {name: client, port: 7000}
 ---
@@ -23,26 +15,26 @@ spec:
 apiVersion: v1
 kind: Service
 metadata:
-  name: quota
+  name: rooms
 spec:
-  selector: {app: quota}
+  selector: {app: rooms}
   ports:
-    - {name: api, port: 80, targetPort: api}
+    - {name: chat, port: 80, targetPort: chat}
 ---
 apiVersion: networking.k8s.io/v1
 kind: NetworkPolicy
 metadata:
-  name: quota
+  name: rooms
 spec:
   podSelector:
-    matchLabels: {app: quota}
+    matchLabels: {app: rooms}
   policyTypes: [Ingress]
   ingress:
-    # The API asks for no credentials.
-    - ports: [{port: api}]
+    # The chat port asks for no credentials.
+    - ports: [{port: chat}]
       from:
         - podSelector:
-            matchLabels: {quota-caller: "true"}
+            matchLabels: {rooms-caller: "true"}
     # The HTTP port shows the state of the group to whoever reaches it.
     - ports: [{port: http}]
       from:
@@ -55,18 +47,18 @@ spec:
 apiVersion: policy/v1
 kind: PodDisruptionBudget
 metadata:
-  name: quota
+  name: rooms
 spec:
   maxUnavailable: 1
-  # No pod is ready while the database is down, and that must not block the drain of a node.
+  # A pod that is not ready owns no slots, and must not block the drain of a node.
   unhealthyPodEvictionPolicy: AlwaysAllow
   selector:
-    matchLabels: {app: quota}
+    matchLabels: {app: rooms}
 ---
 apiVersion: apps/v1
 kind: Deployment
 metadata:
-  name: quota
+  name: rooms
 spec:
   replicas: 3
   # A new member is there before an old one leaves, and gets that one's slots.
@@ -74,14 +66,16 @@ spec:
     type: RollingUpdate
     rollingUpdate: {maxSurge: 1, maxUnavailable: 0}
   selector:
-    matchLabels: {app: quota}
+    matchLabels: {app: rooms}
   template:
     metadata:
-      labels: {app: quota}
+      labels: {app: rooms}
     spec:
       # The pause before SIGTERM takes 2 s, and the member's stop up to 27.5 s.
       terminationGracePeriodSeconds: 30
-      automountServiceAccountToken: false
+      serviceAccountName: rooms
+      # Otherwise the program is process 1, for which Linux drops a SIGTERM during the start.
+      shareProcessNamespace: true
       securityContext:
         runAsNonRoot: true
         runAsUser: 10001
@@ -94,31 +88,30 @@ spec:
           maxSkew: 1
           whenUnsatisfiable: ScheduleAnyway
           labelSelector:
-            matchLabels: {app: quota}
+            matchLabels: {app: rooms}
           matchLabelKeys: [pod-template-hash]
         - topologyKey: topology.kubernetes.io/zone
           maxSkew: 1
           whenUnsatisfiable: ScheduleAnyway
           labelSelector:
-            matchLabels: {app: quota}
+            matchLabels: {app: rooms}
           matchLabelKeys: [pod-template-hash]
       containers:
-        - name: quota
-          image: quota-service
+        - name: rooms
+          image: rooms
           imagePullPolicy: IfNotPresent
           args:
             - $(POD_IP):7000
-            - --seeds=quota-members.$(NAMESPACE).svc.cluster.local:7000
+            - --seeds=rooms-members.$(NAMESPACE).svc.cluster.local.:7000
             # Addresses pass from one application to another. A running group keeps its name.
-            - --cluster-name=quota.$(NAMESPACE)
+            - --cluster-name=rooms.$(NAMESPACE)
             # Pods have the label of their zone since Kubernetes 1.35. Without it all are in one zone.
             - --zone=zone-$(ZONE)
             # The pod's address may be of IPv4 or IPv6, and `kubectl port-forward` dials loopback.
             - --listen=*
-            - --directory=/state
+            - --directory=/data
             - --http-port=7002
-            - --api-port=8000
-            # The network policy decides who may call the API. Port 7000 still asks for a certificate.
+            # The network policy decides who may chat. Port 7000 still asks for a certificate.
             - --open-clients=true
           env:
             - name: POD_IP
@@ -128,8 +121,8 @@ spec:
             - name: ZONE
               valueFrom:
                 fieldRef: {fieldPath: "metadata.labels['topology.kubernetes.io/zone']"}
-            - name: DATABASE_URL
-              valueFrom: {secretKeyRef: {name: quota-database, key: url}}
+            - name: ARBITER_CONFIG_MAP
+              value: rooms-arbiter
             - name: CLUSTER_PEM
               value: /tls/cluster.pem
             - name: CLIENT_PEM
@@ -142,8 +135,8 @@ spec:
             - {name: client, containerPort: 7000}
             - {name: bus, containerPort: 17000}
             - {name: http, containerPort: 7002}
-            - {name: api, containerPort: 8000}
-          # /healthz stays 200 while a member waits for its group or its database.
+            - {name: chat, containerPort: 8000}
+          # /healthz stays 200 while a member waits for its group or its arbiter.
           livenessProbe:
             httpGet: {path: /healthz, port: http}
             periodSeconds: 10
@@ -165,10 +158,10 @@ spec:
             readOnlyRootFilesystem: true
             capabilities: {drop: [ALL]}
           volumeMounts:
-            - {name: state, mountPath: /state}
+            - {name: data, mountPath: /data}
             - {name: tls, mountPath: /tls, readOnly: true}
       volumes:
-        - name: state
+        - name: data
           emptyDir: {sizeLimit: 64Mi}
         - name: tls
-          secret: {secretName: quota-tls, defaultMode: 0440}
+          secret: {secretName: rooms-tls, defaultMode: 0440}

@@ -1,6 +1,6 @@
-# Run this with `promtool test rules service_alerts_test.yml`. A series has one value a minute, and
-# `1x5` stands for six ones.
-rule_files: [service_alerts.yml]
+# Make alerts.yml as prometheus.yml says, and run `promtool test rules rules_test.yml`. A series has
+# one value a minute, and `1x5` stands for six ones.
+rule_files: [alerts.yml]
 evaluation_interval: 15s
 
 tests:
@@ -61,6 +61,19 @@ tests:
           - {labels: '{alertname="ServiceSurvivesNoFailure"}', value: 1}
           - {labels: '{alertname="ServiceNodeUnready",instance="cut"}', value: 1}
           - {labels: '{alertname="ServiceNodeUnready",instance="lost"}', value: 1}
+
+  - name: a pod that is no target any more makes a ticket, and the view of one that is cut off does not
+    interval: 1m
+    input_series:
+      - {series: 'clusterkit_survives{job="store",instance="a"}', values: 1x15}
+      - {series: 'clusterkit_nodes_fail{job="store",instance="a"}', values: 0x4 1x10}
+      - {series: 'clusterkit_nodes_fail{job="store",instance="cut"}', values: 2x15}
+    promql_expr_test:
+      - {expr: *firing, eval_time: 7m, exp_samples: []}
+      - expr: *firing
+        eval_time: 8m
+        exp_samples:
+          - {labels: '{alertname="ServiceNodeGone"}', value: 1}
 
   - name: a second cluster and a slow node fire once each, however many nodes report them
     interval: 1m

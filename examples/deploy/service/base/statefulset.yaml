@@ -1,13 +1,3 @@
-# Three nodes of the example store, from the image of the Dockerfile. They need the two files of
-# docs/security.md, of which applications get clients.pem alone:
-#
-#   kubectl create secret generic store-tls --from-file=cluster.pem --from-file=clients.pem
-#   kubectl apply -f statefulset.yaml
-#   kubectl exec store-0 -- sh -c 'clusterkit-ctl $POD_IP:7000 bootstrap'
-#   kubectl exec store-0 -- sh -c 'clusterkit-ctl $POD_IP:7000 status'
-#
-# `bootstrap` is for the first start only. Never put it into a hook or a job that may run again.
-# The HTTP port shows the state of the cluster, but no data, to whoever reaches it.
 apiVersion: v1
 kind: Service
 metadata:
@@ -19,6 +9,24 @@ spec:
   selector: {app: store}
   ports:
     - {name: client, port: 7000}
+---
+apiVersion: networking.k8s.io/v1
+kind: NetworkPolicy
+metadata:
+  name: store
+spec:
+  podSelector:
+    matchLabels: {app: store}
+  policyTypes: [Ingress]
+  ingress:
+    # The HTTP port shows the state of the cluster, but no data, to whoever reaches it.
+    - ports: [{port: http}]
+      from:
+        - namespaceSelector:
+            matchLabels: {kubernetes.io/metadata.name: monitoring}
+    # These ask for a certificate. A filter that learns late of a new pod might reject its
+    # connections, which a node takes for a crash of its peer.
+    - ports: [{port: bus}, {port: copies}, {port: client}]
 ---
 apiVersion: policy/v1
 kind: PodDisruptionBudget
@@ -37,8 +45,8 @@ spec:
   serviceName: store
   replicas: 3
   podManagementPolicy: Parallel
-  # Time for a restarted node to enter the in-sync sets before the next one stops.
-  minReadySeconds: 10
+  # A rolling update would stop a healthy pod while another is down. ../roll_out.sh never does.
+  updateStrategy: {type: OnDelete}
   selector:
     matchLabels: {app: store}
   template:
@@ -46,8 +54,13 @@ spec:
       labels: {app: store}
     spec:
       terminationGracePeriodSeconds: 30
+      automountServiceAccountToken: false
+      # Otherwise the program is process 1, for which Linux drops a SIGTERM during the start.
+      shareProcessNamespace: true
       securityContext:
         runAsNonRoot: true
+        runAsUser: 10001
+        runAsGroup: 10001
         fsGroup: 10001
         fsGroupChangePolicy: OnRootMismatch
         seccompProfile: {type: RuntimeDefault}
@@ -69,7 +82,7 @@ spec:
           imagePullPolicy: IfNotPresent
           args:
             - $(POD_IP):7000
-            - --seeds=store.$(NAMESPACE).svc.cluster.local:7000
+            - --seeds=store.$(NAMESPACE).svc.cluster.local.:7000
             # Addresses pass from one application to another. Give clients this name too.
             # Nodes with different names refuse each other, so a running cluster keeps its name.
             - --cluster-name=store.$(NAMESPACE)
@@ -116,6 +129,7 @@ spec:
             timeoutSeconds: 3
           securityContext:
             allowPrivilegeEscalation: false
+            readOnlyRootFilesystem: true
             capabilities: {drop: [ALL]}
           volumeMounts:
             - {name: data, mountPath: /data}

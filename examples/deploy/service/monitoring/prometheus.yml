@@ -1,10 +1,13 @@
-# Scrapes the service of statefulset.yaml in the namespace `default`, and loads its alerts.
+# For a Prometheus without the operator. It scrapes the service in the namespace `default`. This
+# command makes its file of rules:
+#
+#   sed -n '/^  groups:/,$s/^  //p' rules.yaml > alerts.yml
 global:
   scrape_interval: 15s
   evaluation_interval: 15s
 
 rule_files:
-  - service_alerts.yml
+  - alerts.yml
 
 scrape_configs:
   # The alerts know the service by the name of this job.

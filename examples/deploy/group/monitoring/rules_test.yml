@@ -1,6 +1,6 @@
-# Run this with `promtool test rules group_alerts_test.yml`. A series has one value a minute, and
-# `1x5` stands for six ones.
-rule_files: [group_alerts.yml]
+# Make alerts.yml as prometheus.yml says, and run `promtool test rules rules_test.yml`. A series has
+# one value a minute, and `1x5` stands for six ones.
+rule_files: [alerts.yml]
 evaluation_interval: 15s
 
 tests:
@@ -9,37 +9,37 @@ tests:
   - name: nothing fires in a slow rollout
     interval: 1m
     input_series:
-      - {series: 'up{job="quota",instance="old"}', values: 1x7 0 stale}
-      - {series: 'up{job="quota",instance="new"}', values: _ 0 0 1x27}
-      - {series: 'up{job="quota",instance="last"}', values: _x4 0 0 1x24}
-      - {series: 'clusterkit_ready{job="quota",instance="old"}', values: 1x6 0 stale}
-      - {series: 'clusterkit_ready{job="quota",instance="new"}', values: _x3 0 1x26}
-      - {series: 'clusterkit_ready{job="quota",instance="last"}', values: _x6 0 1x23}
-      - series: clusterkit_group_slots_unowned{job="quota",instance="old"}
+      - {series: 'up{job="rooms",instance="old"}', values: 1x7 0 stale}
+      - {series: 'up{job="rooms",instance="new"}', values: _ 0 0 1x27}
+      - {series: 'up{job="rooms",instance="last"}', values: _x4 0 0 1x24}
+      - {series: 'clusterkit_ready{job="rooms",instance="old"}', values: 1x6 0 stale}
+      - {series: 'clusterkit_ready{job="rooms",instance="new"}', values: _x3 0 1x26}
+      - {series: 'clusterkit_ready{job="rooms",instance="last"}', values: _x6 0 1x23}
+      - series: clusterkit_group_slots_unowned{job="rooms",instance="old"}
         values: 0x6 16384 stale
-      - series: clusterkit_group_slots_unowned{job="quota",instance="new"}
+      - series: clusterkit_group_slots_unowned{job="rooms",instance="new"}
         values: _x3 16384 0 0 0 5461 0x22
-      - series: clusterkit_group_slots_unowned{job="quota",instance="last"}
+      - series: clusterkit_group_slots_unowned{job="rooms",instance="last"}
         values: _x6 16384 5461 0x22
-      - {series: 'clusterkit_survives{job="quota",instance="old"}', values: 1x6 -1 stale}
-      - {series: 'clusterkit_survives{job="quota",instance="new"}', values: _x3 -1 1 1 1 0 1x22}
-      - series: clusterkit_group_partitions_differ{job="quota",instance="new"}
+      - {series: 'clusterkit_survives{job="rooms",instance="old"}', values: 1x6 -1 stale}
+      - {series: 'clusterkit_survives{job="rooms",instance="new"}', values: _x3 -1 1 1 1 0 1x22}
+      - series: clusterkit_group_partitions_differ{job="rooms",instance="new"}
         values: _x3 1x4 0x22
-      - {series: 'clusterkit_group_yields{job="quota",instance="old"}', values: 0x6 1 stale}
-      - {series: 'clusterkit_arbiter_trouble{job="quota",instance="new"}', values: _x3 1 0x26}
-      - series: clusterkit_certificate_left_seconds{job="quota",instance="new"}
+      - {series: 'clusterkit_group_yields{job="rooms",instance="old"}', values: 0x6 1 stale}
+      - {series: 'clusterkit_arbiter_trouble{job="rooms",instance="new"}', values: _x3 1 0x26}
+      - series: clusterkit_certificate_left_seconds{job="rooms",instance="new"}
         values: _x3 31536000-60x27
     promql_expr_test:
       - expr: count_over_time(ALERTS{alertstate="firing"}[30m])
         eval_time: 30m
         exp_samples: []
 
-  - name: an outage of the database pages after a minute, and ends by itself
+  - name: an outage of the arbiter pages after a minute, and ends by itself
     interval: 1m
     input_series:
-      - {series: 'clusterkit_group_slots_unowned{job="quota",instance="a"}', values: 0 16384x15 0}
-      - {series: 'clusterkit_arbiter_trouble{job="quota",instance="a"}', values: 0 1x15 0}
-      - {series: 'clusterkit_survives{job="quota",instance="a"}', values: 2 -1x15 2}
+      - {series: 'clusterkit_group_slots_unowned{job="rooms",instance="a"}', values: 0 16384x15 0}
+      - {series: 'clusterkit_arbiter_trouble{job="rooms",instance="a"}', values: 0 1x15 0}
+      - {series: 'clusterkit_survives{job="rooms",instance="a"}', values: 2 -1x15 2}
     promql_expr_test:
       - expr: &firing count by (alertname, instance, cause) (ALERTS{alertstate="firing"})
         eval_time: 1m45s
@@ -55,7 +55,7 @@ tests:
   - name: a group without any member pages, also beside another job
     interval: 1m
     input_series:
-      - {series: 'clusterkit_group_slots_unowned{job="quota",instance="a"}', values: 0 stale}
+      - {series: 'clusterkit_group_slots_unowned{job="rooms",instance="a"}', values: 0 stale}
       - {series: 'clusterkit_group_slots_unowned{job="other",instance="b"}', values: 0x5}
     promql_expr_test:
       - expr: *firing
@@ -65,12 +65,12 @@ tests:
   - name: one of two members is cut off, which makes tickets and pages nobody
     interval: 1m
     input_series:
-      - {series: 'clusterkit_group_slots_unowned{job="quota",instance="a"}', values: 0x10}
-      - {series: 'clusterkit_group_slots_unowned{job="quota",instance="b"}', values: 16384x10}
-      - {series: 'clusterkit_survives{job="quota",instance="a"}', values: 0x10}
-      - {series: 'clusterkit_survives{job="quota",instance="b"}', values: -1x10}
-      - {series: 'clusterkit_ready{job="quota",instance="a"}', values: 1x10}
-      - {series: 'clusterkit_ready{job="quota",instance="b"}', values: 0x10}
+      - {series: 'clusterkit_group_slots_unowned{job="rooms",instance="a"}', values: 0x10}
+      - {series: 'clusterkit_group_slots_unowned{job="rooms",instance="b"}', values: 16384x10}
+      - {series: 'clusterkit_survives{job="rooms",instance="a"}', values: 0x10}
+      - {series: 'clusterkit_survives{job="rooms",instance="b"}', values: -1x10}
+      - {series: 'clusterkit_ready{job="rooms",instance="a"}', values: 1x10}
+      - {series: 'clusterkit_ready{job="rooms",instance="b"}', values: 0x10}
     promql_expr_test:
       - {expr: *firing, eval_time: 9m, exp_samples: []}
       - expr: *firing
@@ -82,33 +82,33 @@ tests:
   - name: each idle member has one alert, which names its cause
     interval: 1m
     input_series:
-      - {series: 'up{job="quota",instance="a"}', values: 0x10}
-      - {series: 'clusterkit_ready{job="quota",instance="b"}', values: 0x10}
-      - {series: 'clusterkit_group_yields{job="quota",instance="b"}', values: 1x10}
-      - {series: 'clusterkit_group_yields{job="quota",instance="c"}', values: 1x10}
-      - {series: 'clusterkit_group_partitions_differ{job="quota",instance="d"}', values: 1x10}
-      - {series: 'clusterkit_group_partitions_differ{job="quota",instance="e"}', values: 1x10}
+      - {series: 'up{job="rooms",instance="a"}', values: 0x10}
+      - {series: 'clusterkit_ready{job="rooms",instance="b"}', values: 0x10}
+      - {series: 'clusterkit_group_yields{job="rooms",instance="b"}', values: 1x10}
+      - {series: 'clusterkit_group_yields{job="rooms",instance="c"}', values: 1x10}
+      - {series: 'clusterkit_group_partitions_differ{job="rooms",instance="d"}', values: 1x10}
+      - {series: 'clusterkit_group_partitions_differ{job="rooms",instance="e"}', values: 1x10}
     alert_rule_test:
       - alertname: GroupMemberIdle
         eval_time: 10m
         exp_alerts:
-          - exp_labels: {job: quota, instance: a, cause: down, severity: ticket}
+          - exp_labels: {job: rooms, instance: a, cause: down, severity: ticket}
             exp_annotations:
               summary: The member a may be idle.
               description: Its HTTP port does not answer. Start it, or let Prometheus reach that port.
-          - exp_labels: {job: quota, instance: b, cause: unready, severity: ticket}
+          - exp_labels: {job: rooms, instance: b, cause: unready, severity: ticket}
             exp_annotations:
               summary: The member b may be idle.
               description: >-
                 It is not ready, because it does not reach its group or a handler hangs. Read its
                 log, and check its seeds, its certificate and the network.
-          - exp_labels: {job: quota, instance: c, cause: yields, severity: ticket}
+          - exp_labels: {job: rooms, instance: c, cause: yields, severity: ticket}
             exp_annotations:
               summary: The member c may be idle.
               description: >-
                 Its program has given up its slots. Repair what made the program yield, or restart
                 it.
-          - exp_labels: {job: quota, cause: partitions, severity: ticket}
+          - exp_labels: {job: rooms, cause: partitions, severity: ticket}
             exp_annotations:
               summary: The member with other partitions may be idle.
               description: >-
@@ -118,10 +118,10 @@ tests:
   - name: one member's certificate enters its last 14 days
     interval: 1m
     input_series:
-      - {series: 'clusterkit_group_slots_unowned{job="quota",instance="a"}', values: 0x20}
-      - series: clusterkit_certificate_left_seconds{job="quota",instance="a"}
+      - {series: 'clusterkit_group_slots_unowned{job="rooms",instance="a"}', values: 0x20}
+      - series: clusterkit_certificate_left_seconds{job="rooms",instance="a"}
         values: 1209900-60x20
-      - series: clusterkit_certificate_left_seconds{job="quota",instance="b"}
+      - series: clusterkit_certificate_left_seconds{job="rooms",instance="b"}
         values: 31536000-60x20
     promql_expr_test:
       - {expr: *firing, eval_time: 15m, exp_samples: []}
