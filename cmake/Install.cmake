@@ -102,7 +102,7 @@ set(pc_redis REQUIRES clusterkit-core
   PRIVATE clusterkit-node clusterkit-wire clusterkit-file clusterkit-uv)
 set(pc_sim REQUIRES clusterkit-service PRIVATE clusterkit-wire absl_str_format protobuf-lite)
 set(pc_rocksdb REQUIRES clusterkit-service rocksdb)
-set(pc_postgres REQUIRES clusterkit-node LIBS_PRIVATE -lpq)
+set(pc_postgres REQUIRES clusterkit-node LIBS_PRIVATE ${LIBPQ_LDFLAGS})
 set(pc_kubernetes REQUIRES clusterkit-node PRIVATE clusterkit-file clusterkit-http clusterkit-tls)
 set(about_core "Cluster membership, failure detection and failover: the protocol")
 set(about_wire "clusterkit: the protobuf encoding of the cluster bus")

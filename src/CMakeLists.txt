@@ -94,7 +94,7 @@ clusterkit_library(kubernetes
   PRIVATE clusterkit_file ${CLUSTERKIT_HTTPLIB_TARGET} OpenSSL::SSL
     $<BUILD_INTERFACE:nlohmann_json::nlohmann_json>)
 if(TARGET clusterkit_kubernetes)
-  # cpp-httplib throws, also in a project that does not. A member catches what its arbiter throws.
+  # cpp-httplib throws, also in a project that does not. Only a lack of memory makes it do so here.
   target_compile_options(clusterkit_kubernetes PRIVATE -fexceptions)
 endif()
 

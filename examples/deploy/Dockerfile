@@ -5,7 +5,8 @@
 #   docker build -f examples/deploy/Dockerfile -t sharded-rocksdb .
 #
 # For your own program, build it in the root of a project that has clusterkit in a folder. The tool
-# needs `server` and `client` among your CLUSTERKIT_COMPONENTS:
+# needs `server` and `client` among your CLUSTERKIT_COMPONENTS. Add your own libraries to both lists
+# of packages. Build with BuildKit, because an older builder ignores Dockerfile.dockerignore:
 #
 #   docker build -f clusterkit/examples/deploy/Dockerfile --build-arg CLUSTERKIT=clusterkit \
 #     --build-arg PROGRAM=my_target -t my-image .

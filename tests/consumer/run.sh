@@ -33,4 +33,11 @@ for file in "$PKG_CONFIG_PATH"/clusterkit-*.pc; do
   step "link all of $library" g++ "$work/empty.o" -o "$work/empty" \
     -Wl,--whole-archive "-l${library/-/_}" -Wl,--no-whole-archive "${libs[@]}"
 done
+cp -r "$here/arbiters" "$work/arbiters"
+for arbiter in postgres kubernetes; do
+  if [[ ! -f $PKG_CONFIG_PATH/clusterkit-$arbiter.pc ]]; then continue; fi
+  step "find $arbiter" configure arbiters "$work/$arbiter" -DARBITER="$arbiter" \
+    -DCMAKE_PREFIX_PATH="$work/prefix"
+  step "link $arbiter" cmake --build "$work/$arbiter"
+done
 printf 'consumer: passed\n'

@@ -15,7 +15,7 @@ import subprocess
 import sys
 import tarfile
 
-TOOLS = ["sh", "sleep", "ls", "cat", "rm", "mv", "ln", "date", "head"]  # A part of Debian's image.
+TOOLS = ["sh", "sleep", "ls", "cat", "rm", "mv", "ln", "date", "head", "find"]  # Of Debian's image.
 SETTINGS = {"Entrypoint": ["program"], "User": "10001:10001", "WorkingDir": "/data",
             "Env": ["PATH=/usr/local/bin:/bin", "CLUSTER_PEM=/tls/cluster.pem",
                     "CLIENT_PEM=/tls/clients.pem"]}

@@ -257,7 +257,7 @@ def store_backup_and_restore():
     healthy()
     print(f"store_restore: {now() - began:.1f} s")
     store_verify()
-    sh(f"kubectl apply -k {DEPLOY}/service/base")
+    sh(f"kubectl apply -k {DEPLOY}/service/base && {ROLL_OUT}")
 
 
 def store_laptop():

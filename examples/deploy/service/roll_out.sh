@@ -25,10 +25,13 @@ while ((SECONDS < deadline)); do
   spec=$(k get "statefulset/$name" -o jsonpath="$fields")
   read -r replicas generation observed revision <<<"$spec"
   pods=$(k get pods --selector="app=$name" -o jsonpath="$columns")
-  ready=0 old_unready='' old_ready=''
+  ready=0 settled=0 old_unready='' old_ready=''
   while read -r pod its_revision readiness deleted; do
     if [[ -z $pod || -n $deleted ]]; then continue; fi
     if [[ $readiness == ready=True ]]; then ready=$((ready + 1)); fi
+    if [[ $readiness == ready=True || $its_revision != "$revision" ]]; then
+      settled=$((settled + 1))
+    fi
     if [[ $its_revision == "$revision" ]]; then continue; fi
     if [[ $readiness == ready=True ]]; then old_ready=$pod; else old_unready=$pod; fi
   done <<<"$pods"
@@ -36,7 +39,8 @@ while ((SECONDS < deadline)); do
   next=''
   if [[ $generation != "$observed" ]]; then
     :  # The controller has not seen the new template yet.
-  elif [[ -n $old_unready ]]; then
+  elif [[ -n $old_unready ]] && ((settled == replicas || ready == 0)); then
+    # An old pod that is unready for a moment must not follow a new one that cannot start.
     next=$old_unready
   elif ((ready == replicas)) && status >/dev/null 2>&1; then
     if [[ -z $old_ready ]]; then exec echo "all $replicas pods of $name are up to date"; fi

@@ -39,12 +39,13 @@ spec:
                 - -ec
                 - |
                   cd /backups
-                  rm -rf unfinished
-                  clusterkit-ctl store:7000 backup unfinished
+                  find . -maxdepth 1 -name 'unfinished-*' -mtime +1 -exec rm -r {} +
+                  clusterkit-ctl store:7000 backup "unfinished-$HOSTNAME"
                   name=$(date -u +%Y-%m-%dT%H%M%SZ)
-                  mv unfinished "$name"
+                  mv -T "unfinished-$HOSTNAME" "$name"
                   ln -sfn "$name" latest
                   for old in $(ls -d 2*Z | head -n -7); do rm -r "$old"; done
+                  ls -l
               env:
                 - name: CLUSTER_PEM
                   value: /tls/cluster.pem
