@@ -83,7 +83,7 @@ class Deploy(OperatedTest):
         def arguments_of(port, seeds, directory):
             # No name has three addresses here, so the seeds are written out.
             text = " ".join(container["args"]).replace(
-                f"{pods['serviceName']}.$(NAMESPACE).svc.cluster.local.:7000", seeds)
+                f"{pods['serviceName']}.$(NAMESPACE).svc.cluster.local:7000", seeds)
             self.assertIn(f"--seeds={seeds} ", text)
             return (text.replace("$(POD_IP):7000", f"127.0.0.1:{port}")
                     .replace("$(ZONE)", "").replace("=*", "=127.0.0.1")
@@ -172,7 +172,7 @@ class Monitoring(unittest.TestCase):
             template = documents(manifest)[-1]["spec"]["template"]
             labels, (container,) = template["metadata"]["labels"], template["spec"]["containers"]
             flags = dict(word.split("=") for word in container["args"][1:])
-            seed = flags["--seeds"].replace("$(NAMESPACE)", "default").partition(".:")[0]
+            seed = flags["--seeds"].replace("$(NAMESPACE)", "default").split(":")[0].rstrip(".")
             job, = documents(f"{folder}/prometheus.yml")[0]["scrape_configs"]
             self.assertEqual({(*source["names"], source["port"])
                               for source in job["dns_sd_configs"]},

@@ -227,9 +227,11 @@ def store_all_volumes():
             replace_volume(f"store-{number}")
 
 
+def failed():
+    return [node["id"][:8] for node in status().get("nodes", []) if node["health"] == "failed"]
+
+
 def store_grow_and_shrink():
-    def failed():
-        return [node["id"][:8] for node in status().get("nodes", []) if node["health"] == "failed"]
     with StoreLoad("store_grow"):
         sh("kubectl scale statefulset/store --replicas=4")
         ready("store", 4)
@@ -357,7 +359,10 @@ def lost_machine():
             assert {pod["metadata"]["uid"] for pod in pods("rooms") if is_ready(pod)} <= old
             sh(f"kubectl delete node {node} && kubectl delete pvc data-store-1 --wait=false")
             ready("rooms", 3, old)
-        healthy(but=old)
+        ready("store", 3, old)
+        for lost in failed():  # It stays a voter if it was alone in its zone.
+            ctl(f"remove {lost}")
+        healthy()
 
 
 def api_outage():

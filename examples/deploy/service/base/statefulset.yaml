@@ -82,7 +82,7 @@ spec:
           imagePullPolicy: IfNotPresent
           args:
             - $(POD_IP):7000
-            - --seeds=store.$(NAMESPACE).svc.cluster.local.:7000
+            - --seeds=store.$(NAMESPACE).svc.cluster.local:7000
             # Addresses pass from one application to another. Give clients this name too.
             # Nodes with different names refuse each other, so a running cluster keeps its name.
             - --cluster-name=store.$(NAMESPACE)
