@@ -19,6 +19,7 @@ clusterkit_library(core
     bare_node/gossip/vote_ledger.h bare_node/gossip/voter_admission.h
     controller/failover/replica_reports.h metadata/copy_sets.h metadata/shard_index.h
     metadata/stored_ids.h base/framed_stream.h bare_node/failover_warning.h
+    metadata/bootstrap/arbiter_value.h
   PUBLIC absl::status absl::statusor absl::strings absl::time absl::span
          absl::function_ref absl::any_invocable absl::btree)
 
