@@ -211,7 +211,8 @@ class Reshard(Case):
         self.assertEqual(target.info("replication")["safe_writes_tainted"], "0")
 
     def test_no_key_is_lost_when_the_source_dies_meanwhile(self):
-        nodes = self.default_cluster(6, 1)
+        # The crash may leave a key at both shards, which `fix` compares by DEBUG.
+        nodes = self.default_cluster(6, 1, *harness.DEBUG)
         source, target, third = nodes.primaries()
         before = len(target.myself().slots)
         with Load(nodes.servers) as load:
@@ -229,6 +230,22 @@ class Reshard(Case):
             return self.marks(nodes.running()) == 0
         wait_until(fixed, 200, "no slot is open")
         self.assertEqual(missing_keys(nodes.running(), load.keys()), [])
+
+    def test_fix_ends_a_move_that_has_left_a_key_at_both_shards(self):
+        nodes = self.default_cluster(3, 0, *harness.DEBUG)
+        source, target, third = nodes.primaries()
+        slot = source.myself().slots[10]
+        key = tag_in([slot])
+        source.call("SET", key, "kept")
+        target.call("CLUSTER", "SETSLOT", slot, "IMPORTING", source.myself().id)
+        source.call("CLUSTER", "SETSLOT", slot, "MIGRATING", target.myself().id)
+        source.call("MIGRATE", HOST, target.port, key, 0, 30000, "COPY")
+
+        def fixed() -> bool:
+            redis_cli("--cluster", "fix", f"{HOST}:{third.port}", "--cluster-yes", check=False)
+            return self.marks(nodes.servers) == 0
+        wait_until(fixed, 60, "no slot is open")
+        self.assertEqual(redis_cli("-c", "-p", str(third.port), "GET", key).strip(), "kept")
 
     def test_the_target_does_not_close_a_slot_that_it_has_keys_of(self):
         source, target, _ = self.default_cluster(3, 0).primaries()
