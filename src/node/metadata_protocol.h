@@ -23,6 +23,7 @@
 #include "controller/controller.h"
 #include "controller/recovery.h"
 #include "health/probing.h"
+#include "membership/job.h"
 #include "membership/protocol.h"
 #include "metadata/absences.h"
 #include "metadata/bootstrap/cluster_choice.h"

@@ -65,7 +65,7 @@ absl::StatusOr<bool> ConfigMapArbiter::CompareAndSet(std::string_view expected,
                                                      std::string_view desired) {
   if (version_.empty() || value_ != expected) CLUSTERKIT_RETURN_IF_ERROR(Read().status());
   if (value_ != expected) return false;
-  const absl::Status patched = Remember(api_.MergePatch(
+  absl::Status patched = Remember(api_.MergePatch(
       "configmaps/" + name_,
       {{"metadata", {{"resourceVersion", version_}}}, {"data", {{"clusterkit", desired}}}}));
   if (absl::IsAborted(patched)) return false;

@@ -101,8 +101,8 @@ class Arbitration {
     std::string text;
     // Without the holders whose pods have ended. Empty: there is no value, or it is foreign.
     std::optional<ArbiterValue> value;
-    Instant since, last;                // The first and the last answer with this text.
-    bool fresh = false;                 // Advance() has not acted on the last answer.
+    Instant since, last;                           // The first and the last answer with this text.
+    bool fresh = false;                            // Advance() has not acted on the last answer.
     Instant dropped_at = Instant::InfinitePast();  // A holder was last found to have ended.
   };
   struct Call {

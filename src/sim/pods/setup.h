@@ -29,12 +29,12 @@ struct PodSetup {
   bool manual = false;  // The pods wait for the operator's bootstrap.
   bool arbiter = false;
   bool api_server = false;  // The arbiter also knows which pods have ended.
-  bool named = false;  // Each application has a cluster name.
-  bool alike = false;  // Both applications spell their seed alike, as in two namespaces.
-  bool reuse = false;  // New pods get the addresses of former ones.
-  bool state = false;  // The pods keep state in memory, and send each other messages.
-  int zones = 0;       // The pods get so many zones in turn.
-  int proxied = 0;     // The percentage of the pods that have a proxy.
+  bool named = false;       // Each application has a cluster name.
+  bool alike = false;       // Both applications spell their seed alike, as in two namespaces.
+  bool reuse = false;       // New pods get the addresses of former ones.
+  bool state = false;       // The pods keep state in memory, and send each other messages.
+  int zones = 0;            // The pods get so many zones in turn.
+  int proxied = 0;          // The percentage of the pods that have a proxy.
   // Each pod draws its own time up to these: for the age of the answers of DNS, for the start of
   // its container, and for its handlers.
   absl::Duration name_lag, start, gained, release;
